@@ -399,11 +399,11 @@ static enum status chunk_decode_into(struct chunk *c, int64_t from, struct leat_
     return st;
 }
 
-void chunk_decode_more(struct chunk *c, struct leat_batch *b)
+void chunk_decode_more(struct chunk *c, size_t records_max, struct leat_batch *b)
 {
     CHECK(b->count > 0);
-    if (b->count_max > BATCH_JOINED_RECORDS_MAX)
-        b->count_max = BATCH_JOINED_RECORDS_MAX;
+    if (b->count_max > records_max)
+        b->count_max = records_max;
     (void)chunk_decode_into(c, b->next, b); /* the next chunk_decode reports an error */
 }
 

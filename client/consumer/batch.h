@@ -86,8 +86,6 @@ enum {
     BATCH_RECORDS_WANTED = 1000, /* small record batches are joined up to this */
     BATCH_DECODED_WANTED =
         512 * 1024, /* all are split at so many decompressed and header bytes */
-    /* Of several chunks. As in Kafka, so that the work fits into a poll interval. */
-    BATCH_JOINED_RECORDS_MAX = 500,
 };
 
 struct leat_batch {
@@ -116,5 +114,6 @@ STATUS_MUST_CHECK enum status chunk_decode(struct chunk *c, int64_t from,
                                            size_t records_max, const char *topic,
                                            int32_t partition, struct leat_batch **out);
 /* The same for the next chunk of the partition, into the batch that the previous one has
- * left room in. What does not fit or cannot be read stays in the chunk. */
-void chunk_decode_more(struct chunk *c, struct leat_batch *b);
+ * left room in, up to `records_max` in all. What does not fit or cannot be read stays in
+ * the chunk. */
+void chunk_decode_more(struct chunk *c, size_t records_max, struct leat_batch *b);

@@ -157,6 +157,8 @@ struct leat_consumer {
     struct engine_timer idle_timer; /* max.poll.interval.ms */
     struct leat_batch *current;     /* what leat_consumer_next walks */
     uint32_t current_epoch;
+    int64_t timed_since_ms, timed_count; /* the last batch, until the next is needed */
+    int64_t record_ms;      /* that the program took for each of its records */
     bool has_lost_returned; /* the partition of the last poll's records has gone before
                                they were done */
     leat_end_fn *on_end;

@@ -170,6 +170,17 @@ static bool decoded(leat_consumer *c, const struct topic *topic, int32_t partiti
     return batch != NULL;
 }
 
+/* The program must finish a batch well within its poll interval. */
+static size_t consumer_joined_records_max(const leat_consumer *c)
+{
+    enum { JOINED_RECORDS_MAX = 500 }; /* Kafka's max.poll.records */
+    const int64_t budget_ms = conf_number(c->conf, CONF_MAX_POLL_INTERVAL) / 4;
+
+    return c->record_ms * JOINED_RECORDS_MAX > budget_ms
+               ? (size_t)(budget_ms / c->record_ms)
+               : JOINED_RECORDS_MAX;
+}
+
 /* The next batch, from as many chunks of one partition as fit; NULL if they have no
  * record to return. Releases the lock meanwhile. */
 static struct leat_batch *decode_next(leat_consumer *c, uint32_t *epoch)
@@ -180,6 +191,7 @@ static struct leat_batch *decode_next(leat_consumer *c, uint32_t *epoch)
     const int32_t partition = source->partition;
     const int64_t from = s->progress.at.offset;
     const size_t records_max = (size_t)conf_number(c->conf, CONF_MAX_POLL_RECORDS);
+    const size_t joined_max = consumer_joined_records_max(c);
     /* A half-read record batch extends its partition's turn, which must end. */
     const bool may_join = STAILQ_FIRST(&source->chunks)->reader == NULL;
     struct leat_batch *batch = NULL;
@@ -193,7 +205,7 @@ static struct leat_batch *decode_next(leat_consumer *c, uint32_t *epoch)
 
         engine_unlock(consumer_engine(c));
         if (batch)
-            chunk_decode_more(chunk, batch);
+            chunk_decode_more(chunk, joined_max, batch);
         else
             st = chunk_decode(chunk, from, records_max, topic->name, partition, &batch);
         engine_lock(consumer_engine(c));
@@ -255,6 +267,9 @@ static int fill_current(leat_consumer *c, int64_t deadline_ms, leat_error *error
 {
     struct engine *e = consumer_engine(c);
 
+    if (c->timed_count > 0)
+        c->record_ms = (engine_now_ms() - c->timed_since_ms) / c->timed_count;
+    c->timed_count = 0;
     for (size_t skipped = 0;;) {
         engine_unlock(e);
         engine_wait_for(e, something_to_return, c, deadline_ms);
@@ -272,8 +287,11 @@ static int fill_current(leat_consumer *c, int64_t deadline_ms, leat_error *error
             return 0;
         }
         c->current = decode_next(c, &c->current_epoch);
-        if (c->current)
+        if (c->current) {
+            c->timed_since_ms = engine_now_ms();
+            c->timed_count = (int64_t)c->current->count;
             return 1;
+        }
         /* Aborted records may arrive as fast as they are skipped. */
         if (++skipped >= SKIPPED_CHUNKS_MAX && engine_left_ms(deadline_ms) == 0) {
             if (fetcher_next(&c->fetcher))

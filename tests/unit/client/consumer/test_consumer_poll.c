@@ -116,6 +116,19 @@ START_TEST(responses_are_joined_up_to_500_records)
 }
 END_TEST
 
+START_TEST(a_slow_program_gets_work_for_a_quarter_of_its_poll_interval)
+{
+    leat_consumer *c = open_at_end(1, CONF("max.poll.interval.ms", "2000"));
+
+    append_singly(0, 2, CODEC_NONE);
+    ck_assert_uint_eq(poll_count(c), 2);
+    append_singly(0, 30, CODEC_NONE);
+    virtual_clock_advance(200);
+    ck_assert_uint_eq(poll_count(c), 5);
+    ck_assert_uint_eq(poll_count(c), 25);
+}
+END_TEST
+
 START_TEST(a_backlog_does_not_starve_another_partition)
 {
     leat_consumer *c = open_at_end(2, CONF("max.poll.records", "10"));
@@ -365,6 +378,7 @@ void add_tests(TCase *tc)
     tcase_add_loop_test(tc, max_poll_records_splits_and_joins_batches, 0, 2);
     tcase_add_loop_test(tc, a_poll_joins_buffered_responses_up_to_max_poll_records, 0, 2);
     tcase_add_test(tc, responses_are_joined_up_to_500_records);
+    tcase_add_test(tc, a_slow_program_gets_work_for_a_quarter_of_its_poll_interval);
     tcase_add_test(tc, a_backlog_does_not_starve_another_partition);
     tcase_add_test(tc, responses_of_two_leader_epochs_are_not_joined);
     tcase_add_test(tc, joined_responses_stay_within_partition_fetch_bytes);
