@@ -27,24 +27,28 @@ class Selection:
 
 # Too expensive for the first tier; `ci` has them.
 SLOW = """tidy.py test_run.py test_store_crash.c test_journal_crash.c test_damaged_offsets.c
-    test_compaction_sizes.c test_recovery.c test_raft.c node/test_health.c test_survival.c
+    test_raft.c node/test_health.c test_survival.c test_intake.c node/test_clock.c
     replication/test_snapshots.c replication/test_faults.c test_healing.c client/test_memory.c"""
-# Tests with real brokers that are too expensive for `ci`; `long` has them.
+# Too expensive for `ci`; `long` has them.
+SLOW_UNIT = "test_compaction_sizes.c test_compaction_turns.c test_recovery.c"
 SLOW_SYSTEM = """test_syscalls.py test_secure_rolling.py test_absent_replica.py
     test_backup_consistency.py test_mqtt_memory.py test_mqtt_slow_readers.py test_image.py
-    console/test_records.py console/test_explore.py"""
+    console/test_records.py console/test_explore.py console/test_screens.py test_budget.py
+    gateway/test_memory.py test_group_migration.py test_large_groups.py"""
 SLOW_CLIENTS = """*.go *.js Member.java Access.java python_kafka.py test_access_stays.py
-    clients/test_login.py test_schemas.py test_habits.py"""
-# The same under AddressSanitizer.
-SLOW_ASAN = "security/test_tls.py cli/test_verify.py"
+    clients/test_login.py test_schemas.py test_habits.py console_tools.py"""
+# The same under AddressSanitizer. `ci` runs some of them without it.
+CI_WITHOUT_ASAN = "cli/test_cli.py test_completion.py security/test_secure.py test_kill.py"
+SLOW_ASAN = f"security/test_tls.py cli/test_verify.py {CI_WITHOUT_ASAN}"
 # Unit tests that `ci` runs under AddressSanitizer; `long` runs the others.
 CI_ASAN_UNIT = "fuzz/*"
 
-QUICK = [Selection("release", "check unit quick", without=SLOW)]
+QUICK = [Selection("release", "check unit quick", without=f"{SLOW} {SLOW_UNIT}")]
 CI = [
     Selection("release", "check unit", only=SLOW),
     Selection("release", "sim", without="unit/*"),
     Selection("release", "lint plain cluster", without=SLOW_SYSTEM),
+    Selection("release", "system", only=CI_WITHOUT_ASAN),
     Selection("release", "clients", without=SLOW_CLIENTS),
     Selection("asan", "system", without=SLOW_ASAN),
     Selection("asan", "unit", only=CI_ASAN_UNIT),
@@ -139,6 +143,7 @@ LANES = {
     "compute": [
         Job("coverage", SUITES["coverage"][1], minutes=16),
         Job("plants", SUITES["plants"][1], parts=2, width=1),
+        Job("slow-unit", Selection("release", "unit", SLOW_UNIT), width=CORES),
         Job("asan-unit", Selection("asan", "unit", without=CI_ASAN_UNIT), width=CORES),
         Job("asan-slow-unit", Selection("asan", "search", "unit/*", "test_store_crash.c"),
             width=CORES),
@@ -171,8 +176,8 @@ def lane_jobs(lane: str) -> list[Job]:
 JOBS = {job.name: job for lane in LANES for job in lane_jobs(lane)}
 
 # The suites that matter in a tree. In the release tree, all do.
-REQUIRED = [Selection("asan", "unit system long search extra"), SUITES["tsan"][1], SUITES["fuzz"][1],
-            SUITES["plants"][1]]
+REQUIRED = [Selection("asan", "unit system long search extra"), SUITES["tsan"][1],
+            SUITES["fuzz"][1], SUITES["plants"][1]]
 
 
 def unassigned_tests(tests: list[Test]) -> list[Test]:

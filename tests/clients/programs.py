@@ -11,7 +11,6 @@ import fcntl
 import pathlib
 import shutil
 import subprocess
-import sys
 import zipfile
 
 HERE = pathlib.Path(__file__).resolve().parent

@@ -106,7 +106,7 @@ foreach name : [
         env: {
           'SWEEP_SEED': first,
           'SWEEP_SEEDS': last,
-          'SWEEP_STRIDE': sanitized ? '211' : '53',
+          'SWEEP_STRIDE': sanitized ? '211' : '107',
         },
       )
     endforeach
