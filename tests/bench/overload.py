@@ -12,20 +12,44 @@ import time
 
 SYSTEM = pathlib.Path(__file__).resolve().parent.parent / "system"
 sys.path[:0] = [str(SYSTEM), str(SYSTEM / "broker")]
-import test_overload
-from leat_swarm import produce, produce_in_turn, produce_once
-from leat_system import main
-from test_overload import CROWD, MATRIX, MIB, OverloadScene
+import leat_swarm
+from leat_certificates import Authority
+from leat_swarm import PARTITIONS, TOPIC, Swarm, probe, produce, produce_in_turn, produce_once
+from leat_system import SystemTest, main, until
+from test_overload import (
+    HANG_S,
+    MATRIX,
+    MIB,
+    MQTT,
+    PROTOCOLS,
+    OverloadScene,
+    client_context,
+    finished_clients,
+)
+
+CROWD = 2000
 
 
-class Crowd(test_overload.Crowd):  # type: ignore[misc]
-    def check(self, protocol: object) -> None:
-        for name, swarm in (("in turn", (1, produce_in_turn, CROWD)),
-                            ("at once", (CROWD, produce_once))):
-            began = time.monotonic()
-            self.serve(protocol, *swarm)
-            print(f"{type(protocol).__name__}, {CROWD} TLS clients {name}: "
-                  f"{time.monotonic() - began:.1f} s", flush=True)
+class Crowd(SystemTest):  # type: ignore[misc]
+    """Fails on a machine that cannot finish all handshakes within the broker's time limit."""
+
+    def measure_crowd(self, name: str, *swarm_args: object) -> None:
+        began = time.monotonic()
+        with Swarm(*swarm_args, together=CROWD) as swarm:
+            until(lambda: finished_clients(swarm.counts) == CROWD, HANG_S)
+            self.assertEqual(swarm.counts.stored, CROWD)
+        print(f"{CROWD} TLS clients, {name}: {time.monotonic() - began:.1f} s", flush=True)
+
+    def test_clients_that_connect_at_once_are_all_served(self) -> None:
+        node = self.broker(args=[*Authority(self.directory).broker_args("optional"), *MQTT])
+        node.leat("topic", "create", TOPIC, "-p", str(PARTITIONS), check=True)
+        for name in PROTOCOLS:
+            protocol = getattr(leat_swarm, name.title())(node, client_context())
+            with Swarm(protocol, 1, probe) as established:
+                until(lambda counts=established.counts: counts.stored)
+                self.measure_crowd(f"{name} in turn", protocol, 1, produce_in_turn, CROWD)
+                self.measure_crowd(f"{name} at once", protocol, CROWD, produce_once)
+            self.assertEqual((established.counts.refused, established.counts.closed), (0, 0))
 
 
 class Throughput(OverloadScene):  # type: ignore[misc]

@@ -25,7 +25,6 @@ LOAD_BYTES = 5 * DISK_BYTES_PER_S  # acknowledged under each load
 HANG_S = 200  # without progress
 STEADY_PRODUCERS, STEADY_BYTES, STEADY_IN_FLIGHT = 8, 500_000, 2
 CONNECTIONS = 10_000
-CROWD = 2000
 STORED_OFFSETS = 8  # of each partition, before the readers come
 MQTT = [*SUBSCRIPTIONS, "--mqtt.rules", f"#={TOPIC}"]
 
@@ -47,26 +46,6 @@ def client_context():
 def finished_clients(counts):
     """Of a swarm whose clients send one request each."""
     return counts.stored + counts.refused + counts.asked + counts.closed
-
-
-class Crowd(SystemTest):
-    def serve(self, *swarm_args):
-        with Swarm(*swarm_args, together=CROWD) as swarm:
-            until(lambda: finished_clients(swarm.counts) == CROWD, HANG_S)
-            self.assertEqual(swarm.counts.stored, CROWD)
-
-    def check(self, protocol):
-        self.serve(protocol, CROWD, produce_once)
-
-    def test_clients_that_connect_at_once_are_all_served(self):
-        node = self.broker(args=[*Authority(self.directory).broker_args("optional"), *MQTT])
-        node.leat("topic", "create", TOPIC, "-p", str(PARTITIONS), check=True)
-        for name in PROTOCOLS:
-            protocol = getattr(leat_swarm, name.title())(node, client_context())
-            with Swarm(protocol, 1, probe) as established:
-                until(lambda: established.counts.stored)
-                self.check(protocol)
-            self.assertEqual((established.counts.refused, established.counts.closed), (0, 0))
 
 
 class OverloadScene(SystemTest):
