@@ -88,7 +88,7 @@ static void tell_ready(struct broker *b)
     SAY(INFO, "broker.ready", "accepting connections", TEXT("address", address),
         TEXT("http", http), TEXT("mqtt", mqtt), TEXT("data", b->dir.path),
         NUM("shards", b->count),
-        NUM("memory_limit", (int64_t)b->budget.memory.plan.limit),
+        NUM("memory_limit", (int64_t)memory_account_plan(b->budget.memory)->limit),
         TEXT("disk", first->disk_kind), TEXT("disk_reason", first->disk_reason),
         NUM("recovered_frames", first->recovery.frames),
         NUM("recovered_bytes", first->recovery.bytes),
@@ -551,11 +551,11 @@ static void broker_open_budget(struct broker *b)
 {
     const struct memory_plan plan =
         budget_fit(b->config, b->count, budget_limit(b->config));
-    const uint64_t fixed = plan.batches + plan.requests_min +
+    const uint64_t fixed = plan.batches + 2 * plan.medium +
                            (uint64_t)config_number(b->config, CONFIG_COMPACT_BYTES);
 
-    budget_open(&b->budget, plan, b->count, &b->total);
-    if (fixed * b->count > plan.pool / 4 * 3)
+    budget_open(&b->budget, plan, &b->total);
+    if (fixed * b->count > plan.limit / 2)
         SAY(WARN, "config.warning",
             "the broker may exceed its memory limit: lower shards, memory.hot or "
             "memory.compaction",
@@ -706,7 +706,8 @@ static bool broker_open_decoder(struct broker *b)
 {
     char why[SCHEMA_WHY];
 
-    b->decoder = decoder_new(b->config, b->budget.memory.plan.limit / 16, why);
+    b->decoder =
+        decoder_new(b->config, memory_account_plan(b->budget.memory)->limit / 16, why);
     if (b->decoder == NULL)
         SAY(ERROR, "broker.start", why, TEXT("setting", "schema.*"));
     return b->decoder != NULL;

@@ -55,7 +55,7 @@ void broker_write_metrics(void *ctx, struct writer *out)
         .process = {.started_ms = b->started_ms},
         .disk = b->stage == STARTING ? "" : b->shards[0].disk_kind,
         .ready = broker_is_serving(b),
-        .memory = &b->budget.memory,
+        .memory = b->budget.memory,
         .log_lines_dropped = sink_dropped(),
         .audit_lines_dropped = sink_audit_dropped(),
     };
@@ -126,7 +126,7 @@ static const char *operators_hand_over(void *ctx, const struct handover *h)
 
     if (b->stage != SERVING && b->stage != LEAVING)
         return stage_reasons[b->stage];
-    if (!memory_budget_admits_client(&b->budget.memory))
+    if (!memory_room(b->budget.memory, MEMORY_CONNECTIONS))
         return MEMORY_REFUSAL;
     if (atomic_fetch_add(&b->total, 1) >=
         listener_clients_max(b->config, b->secret.len > 0)) {
@@ -142,7 +142,7 @@ bool operators_open(struct broker *b)
     const int64_t wanted = config_number(b->config, CONFIG_HTTP_TLS);
     const bool can_encrypt = b->certificates != NULL && wanted != ENCRYPTION_OFF;
     const struct http_options options = {
-        .memory = &b->budget.memory,
+        .memory = b->budget.memory,
         .pages = &b->pages,
         .encrypt = can_encrypt ? operators_start_tls : NULL,
         .hand_over =

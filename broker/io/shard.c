@@ -408,7 +408,7 @@ static enum status open_node(struct shard *s)
         .disk = s->loop.disk,
         .wire = &s->wire,
         .metrics = &s->metrics,
-        .memory = &s->budget->memory,
+        .memory = s->budget->memory,
         .metrics_clock_us = clock_mono_us,
         .on_failed = on_failed,
         .on_log = on_log,
@@ -433,7 +433,7 @@ static void open_peers(struct shard *s)
         .config = s->config,
         .secret = s->secret,
         .certificates = s->certificates,
-        .memory = &s->budget->memory,
+        .memory = s->budget->memory,
         .cluster_id = s->cluster_id,
         .node_id = (int32_t)config_number(s->config, CONFIG_NODE_ID),
         .shard = s->index,
@@ -485,7 +485,7 @@ static void open_entrance(struct shard *s, size_t i)
         .config = s->config,
         .metrics = &s->metrics,
         .total = s->total,
-        .memory = &s->budget->memory,
+        .memory = s->budget->memory,
         .reserve = s->secret->len > 0 ? BROKERS_RESERVE : 0,
         .accepted = on_accepted,
         .starved = on_starved,
@@ -738,8 +738,9 @@ static void *shard_main(void *arg)
     }
     report(s, SHARD_OPENED);
     wait_for_order(s);
-    large_keep(s->budget->memory.plan.cache < LARGE_KEPT ? s->budget->memory.plan.cache
-                                                         : LARGE_KEPT);
+    large_keep(memory_account_plan(s->budget->memory)->cache < LARGE_KEPT
+                   ? memory_account_plan(s->budget->memory)->cache
+                   : LARGE_KEPT);
     start_serving(s);
     serve(s);
     end_calls(s);

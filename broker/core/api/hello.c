@@ -2,6 +2,7 @@
 #include "broker/core/api/api.h"
 #include "broker/core/metadata/image.h"
 #include "broker/core/settings/config.h"
+#include "proto/base/amount.h"
 
 #include <string.h>
 
@@ -33,9 +34,9 @@ void handle_hello(struct node *n, struct request *r)
             a->apis[a->n_apis++] = row->api;
     a->node_id = n->o.node_id;
     a->software_version = answer_constant(LEAT_VERSION);
-    a->frame_bytes_max = (uint32_t)config_number(n->o.config, CONFIG_FRAME_BYTES_MAX);
-    if (a->frame_bytes_max > memory_budget_plan(n->o.memory)->request_max)
-        a->frame_bytes_max = (uint32_t)memory_budget_plan(n->o.memory)->request_max;
+    a->frame_bytes_max =
+        (uint32_t)amount_min((uint64_t)config_number(n->o.config, CONFIG_FRAME_BYTES_MAX),
+                             memory_item_max(n->o.memory));
     a->batch_bytes_max =
         (uint32_t)topic_batch_bytes_max(&unset, &n->o.config->topic_defaults);
     request_answer(r, &a->base);

@@ -96,7 +96,7 @@ static void gateway_run_completed(struct gateway_call *c)
     CHECK(c->is_finished || c->steps > 0);
     c->is_running = false;
     if (c->is_finished && c->steps == 0) {
-        memory_budget_set_reader(c->node->o.memory, &c->reader_bytes, 0);
+        memory_charge(c->node->o.memory, MEMORY_READERS, &c->reader_bytes, 0);
         c->done(c);
     }
 }

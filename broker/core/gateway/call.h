@@ -58,7 +58,7 @@ struct gateway_call {
     struct acl_client who;
     size_t published_bytes;          /* keys, values and headers, for the quota */
     struct gateway_cleanup *cleanup; /* or NULL; runs before `respond` */
-    size_t reader_bytes; /* memory_budget_grow_reader; set to 0 before `done` */
+    size_t reader_bytes;             /* in MEMORY_READERS; set to 0 before `done` */
 
     /* private */
     bool is_running, is_finished;

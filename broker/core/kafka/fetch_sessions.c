@@ -156,7 +156,7 @@ struct fetch_sessions *fetch_sessions_of(struct node *n)
         n->fetch_sessions = must_zalloc(sizeof *n->fetch_sessions);
         TAILQ_INIT(&n->fetch_sessions->list);
         map_init(&n->fetch_sessions->by_id);
-        n->fetch_sessions->bytes_max = memory_budget_plan(n->o.memory)->cache;
+        n->fetch_sessions->bytes_max = memory_account_plan(n->o.memory)->cache;
         n->free_fetch_sessions = sessions_free;
     }
     return n->fetch_sessions;

@@ -31,7 +31,7 @@ static bool claims_may_overdraw(const struct mqtt_shard *s, size_t bytes)
 {
     const struct mqtt_client *c = s->overdrawn;
     const bool has_room =
-        memory_budget_admits_delivery(s->node->o.memory, s->node->delivery_bytes, bytes);
+        memory_share(node_memory(s->node), MEMORY_INPUT) > bytes / MEMORY_SHARES;
     const int64_t wait_ms = has_room ? OVERDRAWN_MS : OVERDRAWN_FULL_MS;
 
     return c == NULL || s->node->now.mono_ms - c->claim.granted_ms >= wait_ms ||
@@ -173,7 +173,7 @@ bool mqtt_claim_page(struct mqtt_client *c, size_t needed_bytes, uint32_t *bytes
     if (is_small && (needed_bytes > 0 || !claim_ask_small_page(c)))
         return false;
     if (is_small)
-        bytes = memory_budget_has_free_quarter(c->node->o.memory)
+        bytes = memory_share(node_memory(c->node), MEMORY_INPUT) > 0
                     ? mqtt_outbox_short_bytes()
                     : 1;
     claim_end(c);

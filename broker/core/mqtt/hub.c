@@ -46,7 +46,7 @@ void mqtt_delivery_unref(struct mqtt_delivery *d)
 size_t mqtt_hub_load_with(const struct mqtt_shard *s, size_t delivery_bytes)
 {
     return (s->node->shared_bytes + s->queue_bytes + delivery_bytes) /
-           (memory_budget_plan(s->node->o.memory)->cache / 50 + 1);
+           (memory_account_plan(s->node->o.memory)->cache / 50 + 1);
 }
 
 size_t mqtt_hub_load(const struct mqtt_shard *s)

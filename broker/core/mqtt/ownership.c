@@ -390,7 +390,7 @@ static bool connect_admit_session(struct operation *op)
         INTERNAL_PARTITIONS;
 
     if (mc->table->persistent_count + mc->admitted_count < most &&
-        memory_budget_admits_mqtt(mc->node->o.memory, 0, false))
+        (memory_room(mc->node->o.memory, MEMORY_MQTT) > 0))
         return true;
     for (size_t left = mc->table->sessions.count, looks = 0;
          left > 0 && looks < EVICTION_LOOKS; left--) {
@@ -510,9 +510,8 @@ static bool update_has_room(const struct operation *op, const struct mqtt_sessio
     const size_t before = s->state->progress.len;
 
     return q->progress.len <= before + (q->has_new_filters ? 0 : PROGRESS_SMALL_BYTES) ||
-           memory_budget_admits_mqtt(op->replica->mqtt->node->o.memory,
-                                     q->progress.len - before,
-                                     q->progress.len <= PROGRESS_SMALL_BYTES);
+           memory_room(op->replica->mqtt->node->o.memory, MEMORY_MQTT) >=
+               q->progress.len - before;
 }
 
 void mqtt_start_update(struct operation *op)

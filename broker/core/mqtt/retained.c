@@ -100,7 +100,7 @@ static bool follower_has_room(const struct follower *f, size_t cost)
 
     return (t != NULL ? t->bytes : 0) + f->bytes + cost <=
                follower_bytes_max(f) + OVERDRAFT_BYTES &&
-           memory_budget_admits_mqtt(f->mc->node->o.memory, f->bytes + cost, true);
+           (memory_room(f->mc->node->o.memory, MEMORY_MQTT) > f->bytes + cost);
 }
 
 /* Other producers are not asked for room. A message without any removes the older one. */
@@ -361,7 +361,7 @@ static bool retained_fill_refused(struct request *r, const struct follower *f,
                      before = mqtt_retained_cost_of(t, mqtt_bytes(q->names[i]));
 
         if (cost > before && (bytes + cost - before > follower_bytes_max(f) ||
-                              !memory_budget_admits_mqtt(r->node->o.memory, cost, false)))
+                              !(memory_room(r->node->o.memory, MEMORY_MQTT) > cost)))
             a->refused[a->n_refused++] = (uint32_t)i;
         else if (cost > before)
             bytes += cost - before;

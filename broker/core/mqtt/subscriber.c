@@ -770,7 +770,7 @@ void mqtt_subscriber_release(struct mqtt_client *c)
         subscription_free(sub);
     subscriber_drop_interests(c);
     mqtt_subscriber_count_memory(c);
-    memory_budget_set_reader(c->node->o.memory, &s->counted_bytes, 0);
+    memory_charge(c->node->o.memory, MEMORY_READERS, &s->counted_bytes, 0);
     map_release(&s->subscriptions);
     writer_release(&s->identifiers);
     writer_release(&s->page_end);

@@ -32,9 +32,9 @@ bool mqtt_subscriber_reserve_filter(struct mqtt_client *c, struct bytes filter)
 {
     struct mqtt_subscriber *s = &c->subscriber;
 
-    if (!memory_budget_admits_client(c->node->o.memory) ||
-        !memory_budget_grow_reader(c->node->o.memory, &s->counted_bytes,
-                                   subscriber_bytes(s) + subscriber_filter_bytes(filter)))
+    if (!memory_room(c->node->o.memory, MEMORY_CONNECTIONS) ||
+        !memory_admit(c->node->o.memory, MEMORY_READERS, &s->counted_bytes,
+                      subscriber_bytes(s) + subscriber_filter_bytes(filter)))
         return false;
     s->new_levels += mqtt_trie_levels(filter);
     return true;
@@ -42,16 +42,15 @@ bool mqtt_subscriber_reserve_filter(struct mqtt_client *c, struct bytes filter)
 
 bool mqtt_subscriber_reserve_topic(struct mqtt_client *c, const struct mqtt_topic *t)
 {
-    return memory_budget_grow_reader(c->node->o.memory, &c->subscriber.counted_bytes,
-                                     subscriber_bytes(&c->subscriber) +
-                                         (size_t)t->live.count *
-                                             sizeof(struct mqtt_cursor));
+    return memory_admit(c->node->o.memory, MEMORY_READERS, &c->subscriber.counted_bytes,
+                        subscriber_bytes(&c->subscriber) +
+                            (size_t)t->live.count * sizeof(struct mqtt_cursor));
 }
 
 bool mqtt_subscriber_reserve_start(struct mqtt_client *c)
 {
-    return memory_budget_grow_reader(c->node->o.memory, &c->subscriber.counted_bytes,
-                                     subscriber_bytes(&c->subscriber) + START_BYTES);
+    return memory_admit(c->node->o.memory, MEMORY_READERS, &c->subscriber.counted_bytes,
+                        subscriber_bytes(&c->subscriber) + START_BYTES);
 }
 
 bool mqtt_subscriber_reserve_session(struct mqtt_client *c, const Leat__MqttProgress *p)
@@ -62,17 +61,17 @@ bool mqtt_subscriber_reserve_session(struct mqtt_client *c, const Leat__MqttProg
         bytes += subscriber_filter_bytes(mqtt_bytes(p->filters[i]->filter));
     for (size_t i = 0; i < p->n_positions; i++)
         bytes += p->positions[i]->n_offsets * sizeof(struct mqtt_cursor);
-    return memory_budget_grow_reader(c->node->o.memory, &c->subscriber.counted_bytes,
-                                     bytes);
+    return memory_admit(c->node->o.memory, MEMORY_READERS, &c->subscriber.counted_bytes,
+                        bytes);
 }
 
 void mqtt_subscriber_count_memory(struct mqtt_client *c)
 {
-    struct memory_budget *b = c->node->o.memory;
+    struct memory_account *b = c->node->o.memory;
 
     c->subscriber.new_levels = 0;
-    memory_budget_set_reader(b, &c->subscriber.counted_bytes,
-                             subscriber_bytes(&c->subscriber));
-    memory_budget_set_reader(b, &c->shard->trie_bytes,
-                             c->shard->subscriptions.children.count * TRIE_NODE_BYTES);
+    memory_charge(b, MEMORY_READERS, &c->subscriber.counted_bytes,
+                  subscriber_bytes(&c->subscriber));
+    memory_charge(b, MEMORY_READERS, &c->shard->trie_bytes,
+                  c->shard->subscriptions.children.count * TRIE_NODE_BYTES);
 }

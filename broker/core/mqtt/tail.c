@@ -43,7 +43,7 @@ static void tail_take_batch(struct tail_fetch *f, int32_t partition,
                             const struct read_batch *b)
 {
     struct mqtt_tail *t = f->job.owner;
-    const uint64_t most = memory_budget_plan(t->node->o.memory)->batch_max;
+    const uint64_t most = memory_item_max(t->node->o.memory) / 8;
     struct iterate it;
     struct record record;
     enum status status = iterate_begin(

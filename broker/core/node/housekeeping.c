@@ -51,15 +51,15 @@ static void housekeeping_publish_writes(struct histogram *h,
 
 static void housekeeping_report_memory(struct node *n, const struct store_stats *s)
 {
-    struct memory_budget *b = n->o.memory;
+    struct memory_account *b = n->o.memory;
     uint64_t groups = 0;
 
     for (size_t i = 0; i < NODE_COORDINATORS; i++)
         if (n->coordinators[i] != NULL)
             groups += coordinator_memory_bytes(n->coordinators[i]);
-    memory_budget_report(b, n->o.shard, MEMORY_GROUPS, groups);
-    memory_budget_report(b, n->o.shard, MEMORY_PRODUCERS, s->producer_bytes);
-    memory_budget_report(b, n->o.shard, MEMORY_COMPACTION, s->key_map_bytes);
+    memory_charge(b, MEMORY_GROUPS, &n->charged[MEMORY_GROUPS], groups);
+    memory_charge(b, MEMORY_PRODUCERS, &n->charged[MEMORY_PRODUCERS], s->producer_bytes);
+    memory_charge(b, MEMORY_COMPACTION, &n->charged[MEMORY_COMPACTION], s->key_map_bytes);
 }
 
 static void look_at_store(struct node *n)

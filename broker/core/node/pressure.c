@@ -150,9 +150,10 @@ static void watch_files(struct node *n)
 
 static void pressure_watch_memory(struct node *n)
 {
-    const struct memory_budget *b = n->o.memory;
-    const bool refuses_clients = !memory_budget_admits_client(b);
-    const bool refuses_state = !memory_budget_admits_state(b, 0);
+    struct memory_account *b = n->o.memory;
+    const bool refuses_clients = !memory_room(b, MEMORY_CONNECTIONS);
+    const bool refuses_state =
+        !memory_room(b, MEMORY_PARTITIONS) || !memory_room(b, MEMORY_GROUPS);
 
     if (!pressure_has_lasted(&inner(n)->pressure.memory_full,
                              refuses_clients || refuses_state, 1))
@@ -160,10 +161,10 @@ static void pressure_watch_memory(struct node *n)
     else if (refuses_clients || refuses_state)
         problem_begin(n, PROBLEM_MEMORY_FULL, "",
                       "the limit is %" PRIu64 " MiB, and new %s are refused",
-                      memory_budget_plan(b)->limit >> 20,
-                      refuses_clients                           ? "connections"
-                      : memory_budget_admits_groups(b, 0, true) ? "topics"
-                      : memory_budget_admits_groups(b, 0, false)
+                      memory_account_plan(b)->limit >> 20,
+                      refuses_clients                 ? "connections"
+                      : memory_room(b, MEMORY_GROUPS) ? "topics"
+                      : memory_room(b, MEMORY_MEMBERS)
                           ? "offsets, transactional ids and topics"
                           : "group members, offsets, transactional ids and topics");
 }

@@ -22,7 +22,7 @@
 #include "proto/base/prng.h"
 #include "storage/machine/machine.h"
 
-struct memory_budget;
+struct memory_account;
 struct quorum;
 
 /* Durations are milliseconds. */
@@ -59,7 +59,7 @@ struct quorum_options {
     struct quorum_times times;
     int64_t
         journal_file_bytes; /* limits a change at level 1 (machine_limits.h); 0: not */
-    const struct memory_budget *memory; /* or NULL */
+    struct memory_account *memory; /* or NULL */
     struct prng random;
     /* A record was committed and applied: for the images of the other shards. */
     void (*committed)(void *ctx, int64_t offset, struct bytes record);

@@ -6,7 +6,7 @@
 #include "broker/core/quorum/records.h"
 #include "broker/core/settings/levels.h"
 #include "broker/core/settings/machine_limits.h"
-#include "broker/core/shard/memory_budget.h"
+#include "broker/core/shard/memory_account.h"
 #include "proto/base/check.h"
 #include "proto/base/memory.h"
 
@@ -158,8 +158,8 @@ enum status quorum_admit_change(struct quorum *q, struct proposal *p)
     if (c->count == 0 || !c->is_optional)
         return STATUS_OK;
     if (c->adds_partitions
-            ? !memory_budget_admits_state(q->o.memory, c->count * RECORD_MEMORY_BYTES)
-            : c->grows && !memory_budget_admits_settings(q->o.memory)) {
+            ? memory_room(q->o.memory, MEMORY_PARTITIONS) < c->count * RECORD_MEMORY_BYTES
+            : c->grows && memory_is_exhausted(q->o.memory)) {
         snprintf(c->why, sizeof c->why, "the metadata cannot grow: " MEMORY_REFUSAL);
         return STATUS_THROTTLED;
     }

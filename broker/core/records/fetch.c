@@ -139,7 +139,7 @@ static bool fetch_begin_unclaimed_read(struct fetch *f)
     const size_t bytes = ROOM_LEAST * (f->group_count > 0 ? f->group_count : 1);
 
     if (r->unclaimed_bytes > 0 && !f->node->stopping &&
-        r->unclaimed_bytes + bytes > memory_budget_plan(f->node->o.memory)->cache)
+        r->unclaimed_bytes + bytes > memory_account_plan(f->node->o.memory)->cache)
         return false;
     r->unclaimed_bytes += f->unclaimed_bytes = bytes;
     return true;

@@ -28,7 +28,7 @@ THRESHOLD(LOOKS_MAX, 16, 1);
  * up all others. */
 static bool produce_may_look(const struct node *n)
 {
-    const uint64_t batch_max = memory_budget_plan(n->o.memory)->batch_max;
+    const uint64_t batch_max = memory_item_max(n->o.memory) / 8;
     const uint64_t window = batch_max < (128 << 20) ? batch_max : 128 << 20;
     const size_t looks = n->records->looks;
 
@@ -79,9 +79,8 @@ static size_t produce_records_max(const struct node *n, const struct topic *topi
         CLEANUP_COMPACT;
     const int codec = part->head.attributes & BATCH_CODEC_MASK;
     const size_t most = is_compacted ? COMPACT_RECORDS_MAX : RECORDS_MAX;
-    const struct memory_plan *plan = memory_budget_plan(n->o.memory);
-    const uint64_t batch_max =
-        part->group->produce->is_restore ? plan->restored_batch_max : plan->batch_max;
+    const uint64_t batch_max = memory_item_max(n->o.memory) /
+                               (part->group->produce->is_restore ? n->o.shards : 8);
 
     part->is_limited_by_memory =
         (is_compacted || codec == CODEC_SNAPPY || codec == CODEC_ZSTD) &&

@@ -11,8 +11,8 @@ enum {
     LIMIT_MAX = 10000,
     WAIT_MAX_MS = 30000,
     FETCH_WAIT_MIN_MS = 20,
-    MEMORY_WAIT_MS = 60000, /* beyond the deadline */
-    ROUNDS_MAX = 8,         /* once there are records */
+    PAGE_WAIT_MS = 60000, /* beyond the deadline */
+    ROUNDS_MAX = 8,       /* once there are records */
 };
 
 THRESHOLD(SMALL_PAGE_BYTES, 64 * 1024, 1);
@@ -125,7 +125,7 @@ static void page_resume(struct reading *r)
         page_respond(r);
         return;
     }
-    if (r->call->gateway.node->now.mono_ms > page->deadline_ms + MEMORY_WAIT_MS) {
+    if (r->call->gateway.node->now.mono_ms > page->deadline_ms + PAGE_WAIT_MS) {
         rest_fail_status(r->call, STATUS_REQUEST_TIMED_OUT,
                          "memory.requests had no room for the response");
         return;
@@ -143,7 +143,8 @@ static void page_resume(struct reading *r)
 /* While a page waits for another fetch, its output is not charged to its connection. */
 static bool page_has_room(const struct reading *r)
 {
-    const bool has_spare = memory_budget_has_spare(r->call->gateway.node->o.memory);
+    const bool has_spare =
+        memory_share(node_memory(r->call->gateway.node), MEMORY_OUTPUT) > 0;
 
     return r->records_left > 0 &&
            reading_output_bytes(r) < (has_spare ? READING_BYTES : SMALL_PAGE_BYTES);

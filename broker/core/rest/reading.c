@@ -88,7 +88,6 @@ static bool reading_allow(struct reading *r, size_t least, size_t most,
                                       .delivery = delivery,
                                       .most = most,
                                       .bytes = most,
-                                      .share = most,
                                       .ready = reading_on_allowance_ready};
     return reading_ask(r);
 }
@@ -133,7 +132,7 @@ static enum status reading_admit_record(struct reading *r,
     if (reading_output_bytes(r) >= LARGE_RECORD_BYTES)
         return STATUS_AGAIN;
     output = reading_output_bound(record);
-    if (output / 2 > memory_budget_plan(r->call->gateway.node->o.memory)->request_max)
+    if (output / 2 > memory_item_max(r->call->gateway.node->o.memory))
         return STATUS_RECORD_LIST_TOO_LARGE;
     if (r->reserved_bytes >= output)
         return STATUS_OK;
@@ -165,7 +164,7 @@ static bool reading_has_room(const struct reading *r, const struct partition_sha
 
 static size_t reading_decompressed_max(const struct reading *r)
 {
-    const uint64_t most = memory_budget_plan(r->call->gateway.node->o.memory)->body_max;
+    const uint64_t most = memory_item_max(r->call->gateway.node->o.memory) / 16;
 
     return most < DECOMPRESSED_BYTES_MAX ? most : DECOMPRESSED_BYTES_MAX;
 }
@@ -716,8 +715,8 @@ static size_t reading_claim_min(const struct reading *r, bool is_immediate)
  * it. So a stream writes only its share, or a few slow clients would hold all memory. */
 static size_t reading_budget(const struct reading *r)
 {
-    const size_t most = r->is_stream && r->allowance.share < READING_BYTES
-                            ? amount_max(r->allowance.share, CLAIM_BYTES_MIN)
+    const size_t most = r->is_stream && r->allowance.bytes < READING_BYTES
+                            ? amount_max(r->allowance.bytes, CLAIM_BYTES_MIN)
                             : READING_BYTES;
 
     return r->allowance.bytes < most ? r->allowance.bytes : most;

@@ -171,7 +171,7 @@ static void start_at_cursor(struct start *start)
 
 bool reading_admit_wait(struct reading *r)
 {
-    if (memory_budget_admits_client(r->call->gateway.node->o.memory))
+    if (memory_room(r->call->gateway.node->o.memory, MEMORY_CONNECTIONS))
         return true;
     rest_fail(r->call, &(struct rest_error){503, "THROTTLED", MEMORY_REFUSAL,
                                             "try again later, or at another broker"});
@@ -182,8 +182,8 @@ bool reading_admit_partitions(struct reading *r, size_t count)
 {
     struct gateway_call *g = &r->call->gateway;
 
-    if (memory_budget_grow_reader(g->node->o.memory, &g->reader_bytes,
-                                  count * PARTITION_BYTES))
+    if (memory_admit(g->node->o.memory, MEMORY_READERS, &g->reader_bytes,
+                     count * PARTITION_BYTES))
         return true;
     r->mode->fail(r, &(struct rest_error){
                          503, "THROTTLED", MEMORY_REFUSAL,

@@ -7,7 +7,7 @@
 
 #include "broker/core/settings/choices.h"
 #include "broker/core/shard/errand.h"
-#include "broker/core/shard/memory_budget.h"
+#include "broker/core/shard/memory_account.h"
 #include "broker/core/shard/options.h"
 #include "broker/core/shard/request.h"
 #include "broker/core/shard/slices.h"
@@ -93,6 +93,8 @@ struct node {
     size_t shared_bytes;       /* node_shared_bytes */
     size_t delivery_bytes;     /* node_delivery_bytes */
 
+    size_t charged[MEMORY_PARTS];
+
     /* Shard 0 only. */
     struct quorum *quorum;
     struct controller *controller;
@@ -139,6 +141,11 @@ bool node_level_is_known(const struct node *n);
 /* `now` for timestamps that are replicated. While this broker's clock is known to be
  * behind, it has the cluster's wall time: other brokers would expire the data early. */
 struct instant node_stamp_time(const struct node *n);
+
+static inline struct memory_shard *node_memory(const struct node *n)
+{
+    return memory_account_shard(n->o.memory, n->o.shard);
+}
 
 /* For durations in metrics only. */
 int64_t node_metrics_time_us(const struct node *n);

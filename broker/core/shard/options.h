@@ -15,7 +15,7 @@
 struct audit_line;
 struct config;
 struct disk;
-struct memory_budget;
+struct memory_account;
 struct metrics;
 struct voter;
 struct wire;
@@ -46,8 +46,8 @@ struct node_options {
     uint64_t hash_secret[2]; /* likewise; keys hashes of what clients choose */
     struct disk *disk;       /* this shard's own; the node does not close it */
     struct wire *wire;
-    struct metrics *metrics;      /* this shard's counters */
-    struct memory_budget *memory; /* of all shards; NULL: no limit */
+    struct metrics *metrics;       /* this shard's counters */
+    struct memory_account *memory; /* of all shards; NULL: no limit */
     /* Monotonic, and the same for all shards. Only metrics use it, never a decision.
      * NULL: they use the node's milliseconds. */
     int64_t (*metrics_clock_us)(void);

@@ -47,7 +47,6 @@ struct allowance {
     struct request *request; /* as it came from the wire */
     size_t least, most;      /* bytes */
     size_t bytes;
-    size_t share; /* if `allow` returns true: what `bytes` would be without `least` */
     struct delivery {
         size_t least, most; /* HTTP: bytes of records that it is about to deliver; or 0 */
     } delivery;

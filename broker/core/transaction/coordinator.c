@@ -212,11 +212,11 @@ static size_t transaction_remove_idle(struct transaction_coordinator *tc,
  * take. A few always fit: removing them would free little, and fail their producers. */
 static bool transaction_ids_fit(const struct transaction_coordinator *tc, size_t count)
 {
-    const struct memory_budget *b = tc->node->o.memory;
+    struct memory_account *b = tc->node->o.memory;
     const uint64_t bytes = (uint64_t)count * NODE_COORDINATORS * TRANSACTION_MEMORY_BYTES;
 
-    return bytes <= memory_budget_plan(b)->state_max / 16 ||
-           memory_budget_admits_state(b, bytes);
+    return bytes <= memory_account_plan(b)->limit / 50 ||
+           memory_room(b, MEMORY_GROUPS) >= bytes;
 }
 
 void transaction_coordinator_expire(struct transaction_coordinator *tc)
@@ -239,7 +239,7 @@ enum status transaction_admit_id(struct transaction_coordinator *tc)
     if ((is_full || !transaction_ids_fit(tc, count + 1)) &&
         transaction_remove_idle(tc, CONFIG_TRANSACTION_TIMEOUT_MAX, 1) > 0)
         return STATUS_OK;
-    if (!memory_budget_admits_groups(tc->node->o.memory, 0, true))
+    if (!memory_room(tc->node->o.memory, MEMORY_GROUPS))
         return STATUS_COORDINATOR_LOADING;
     return is_full ? STATUS_POLICY_VIOLATION : STATUS_OK;
 }

@@ -258,10 +258,11 @@ static enum head_verdict http_check_head(struct connection *c,
 /* ---- bodies ---- */
 
 /* Memory is claimed for all of a message before much of it is read, or unfinished ones
- * could fill it (intake.h). Of heads and chunked bodies only the limit is known. */
+ * could fill it (connection_memory.h). Of heads and chunked bodies only the limit is
+ * known. */
 static void http_expect_at_most(struct input in, size_t limit, size_t *whole)
 {
-    if (in.len >= SEAT_FIRST)
+    if (in.len >= CONNECTION_PEEK_BYTES)
         *whole = limit;
 }
 

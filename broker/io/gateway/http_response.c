@@ -5,6 +5,7 @@
 #include "broker/core/shard/metrics.h"
 #include "broker/io/gateway/credentials.h"
 #include "broker/io/server/connection_inner.h"
+#include "broker/io/server/connection_memory.h"
 
 #include <string.h>
 

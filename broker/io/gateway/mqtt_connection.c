@@ -5,7 +5,7 @@
 #include "broker/core/node/node.h"
 #include "broker/core/shard/metrics.h"
 #include "broker/io/gateway/credentials.h"
-#include "broker/io/server/overload.h"
+#include "broker/io/server/connection_memory.h"
 #include "broker/io/server/quota_demand.h"
 #include "broker/io/server/recognise.h"
 #include "broker/io/sys/log_sink.h"
@@ -98,7 +98,7 @@ static bool mqtt_host_has_room(void *ctx)
     struct connection *c = ctx;
     struct mqtt_state *state = mqtt_state_of(c);
     bool has_room = c->state == CONNECTION_OPEN && !c->mute &&
-                    c->out.bytes < OUTPUT_BYTES && overload_admits_output(c);
+                    c->out.bytes < OUTPUT_BYTES && connection_admits_output(c);
 
     if (has_room && c->set->has_quotas && state->resume_ms == 0)
         mqtt_charge_delivery(c, 0);

@@ -19,12 +19,12 @@
 enum { HTTP_VISITORS_MAX = 32, HTTP_VISIT_S = 10 };
 
 struct http;
-struct memory_budget;
+struct memory_account;
 struct tls;
 
 struct http_options {
-    const struct memory_budget *memory; /* or NULL */
-    const struct http_pages *pages;     /* outlives the listener */
+    struct memory_account *memory;  /* or NULL */
+    const struct http_pages *pages; /* outlives the listener */
     /* A server's session, or NULL without memory. NULL instead of the function: the
      * broker has no certificate. */
     struct tls *(*encrypt)(void *ctx);

@@ -233,16 +233,21 @@ static void process(const struct metrics_view *view, struct writer *w)
            p->open_files_max);
 }
 
-static void metrics_page_write_memory(const struct memory_budget *b, struct writer *w)
+static void metrics_page_write_memory(struct memory_account *b, struct writer *w)
 {
     head(w, "leat_memory_bytes", KIND_GAUGE, "memory that each part of the budget takes");
-    for (enum memory_part part = 0; part < MEMORY_PARTS; part++)
-        write_format(w, "leat_memory_bytes{part=\"%s\"} %llu\n", memory_part_name(part),
-                     (unsigned long long)memory_budget_part(b, part));
+    for (enum memory_part part = 0; part < MEMORY_PARTS;) {
+        const char *label = memory_part_row(part)->label;
+        unsigned long long bytes = 0;
+
+        while (part < MEMORY_PARTS && strcmp(memory_part_row(part)->label, label) == 0)
+            bytes += memory_used(b, part++);
+        write_format(w, "leat_memory_bytes{part=\"%s\"} %llu\n", label, bytes);
+    }
     number(w, "leat_memory_limit_bytes", KIND_GAUGE, "memory that the broker may use",
-           b->plan.limit);
+           memory_account_plan(b)->limit);
     number(w, "leat_memory_request_max_bytes", KIND_GAUGE,
-           "largest native request that the memory limit allows", b->plan.request_max);
+           "largest request that the memory limit allows", memory_item_max(b));
 }
 
 void metrics_page(const struct metrics_view *view, struct writer *w)

@@ -3,7 +3,7 @@
  * The page that Prometheus reads. Pure: numbers in, text out. */
 #pragma once
 
-#include "broker/core/shard/memory_budget.h"
+#include "broker/core/shard/memory_account.h"
 #include "broker/core/shard/metrics.h"
 #include "broker/io/sys/process.h"
 #include "proto/base/bytes.h"
@@ -11,7 +11,7 @@
 struct metrics_view {
     const struct metrics *const *shards;
     unsigned shard_count;
-    const struct memory_budget *memory; /* or NULL */
+    struct memory_account *memory; /* or NULL */
     struct process process;
     const char *disk; /* "io_uring" */
     bool ready;

@@ -2,7 +2,7 @@
 #include "broker/io/net/listener.h"
 
 #include "broker/core/settings/config.h"
-#include "broker/core/shard/memory_budget.h"
+#include "broker/core/shard/memory_account.h"
 #include "broker/core/shard/metrics.h"
 #include "broker/io/sys/log_sink.h"
 #include "broker/io/sys/process.h"
@@ -145,9 +145,9 @@ int64_t listener_clients_max(const struct config *c, bool brokers)
 }
 
 /* Below two segments, a corked one would keep the socket unwritable for 200 ms. */
-int listener_low_water_mark(const struct memory_budget *memory)
+int listener_low_water_mark(struct memory_account *memory)
 {
-    const uint64_t bytes = memory_budget_plan(memory)->socket;
+    const uint64_t bytes = memory_account_plan(memory)->limit / 4096;
 
     return bytes > SOCKET_LIMIT_MAX ? 0 : 2 * (int)amount_max(bytes, SEGMENT_BYTES);
 }

@@ -17,7 +17,7 @@
 #include <stdint.h>
 
 struct config;
-struct memory_budget;
+struct memory_account;
 struct metrics;
 
 /* A socket bound to `a`, or -1 with a sentence in `why`. Port 0 picks a free one, `a`
@@ -35,8 +35,8 @@ struct listener_options {
     int fd;                      /* bound; taken over */
     const struct config *config; /* NULL: whoever comes is let in, and not counted */
     struct metrics *metrics;
-    atomic_uint *total;                 /* connections of the process */
-    const struct memory_budget *memory; /* or NULL */
+    atomic_uint *total;            /* connections of the process */
+    struct memory_account *memory; /* or NULL */
     /* So many above connections.max, for other brokers: the cluster must hold together
      * however many clients there are. Who turns out to be one is refused (native.c). */
     unsigned reserve;
@@ -53,4 +53,4 @@ struct listener *listener_new(const struct listener_options *o);
 void listener_free(struct listener *l); /* NULL is fine */
 
 /* TCP_NOTSENT_LOWAT of accepted sockets; 0: the system's default. */
-int listener_low_water_mark(const struct memory_budget *memory);
+int listener_low_water_mark(struct memory_account *memory);

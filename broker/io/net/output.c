@@ -38,7 +38,7 @@ void output_release(struct output *o)
 
 size_t output_memory(const struct output *o)
 {
-    return o->bytes - o->foreign_bytes + o->loan_max;
+    return o->bytes - o->foreign_bytes + o->loan_max + o->first_sent;
 }
 
 static void push(struct output *o, struct slice s)
@@ -91,7 +91,7 @@ uint8_t *output_reserve(struct output *o, size_t len)
         o->slices[o->first + o->count - 1].len += len;
     else
         push(o, slice_of(o->tail, at, len));
-    o->tail_used += len;
+    o->tail_used += (uint32_t)len;
     o->bytes += len;
     return at;
 }
@@ -130,6 +130,8 @@ static void consume(struct output *o, size_t n)
 
         if (output_is_foreign(s))
             o->foreign_bytes -= n < s->len ? n : s->len;
+        else
+            o->first_sent += (uint32_t)n;
         if (n < s->len) {
             if (disk_is_lent(s))
                 container_of(s->buf, struct disk_loan, buf)->position += n;
@@ -140,6 +142,7 @@ static void consume(struct output *o, size_t n)
         }
         n -= s->len;
         slice_release(s);
+        o->first_sent = 0;
         o->first++;
         o->count--;
     }

@@ -19,7 +19,8 @@ struct output {
     uint32_t first, count, capacity;
     uint32_t loan_max; /* the largest slice in a file, since the output was last empty */
     struct buf *tail;  /* small pieces gather here; the last slice may end in it */
-    size_t tail_used;
+    uint32_t tail_used;
+    uint32_t first_sent;  /* of the first slice, which is freed only as a whole */
     size_t bytes;         /* unsent */
     size_t foreign_bytes; /* of these: in files, or in memory that is counted elsewhere */
     struct secure *secure; /* the connection's (secure.h); NULL: nothing is encrypted */

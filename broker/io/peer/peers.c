@@ -16,7 +16,7 @@ struct peers *peers_new(const struct peers_options *o)
 
     p->o = *o;
     p->resolver = resolver_new(o->base);
-    p->chunks = chunk_pool_new(memory_budget_plan(o->memory)->cache);
+    p->chunks = chunk_pool_new(memory_account_plan(o->memory)->cache);
     TAILQ_INIT(&p->links);
     TAILQ_INIT(&p->failed);
     return p;

@@ -11,7 +11,7 @@
  * the node may be entered. */
 #pragma once
 
-#include "broker/core/shard/memory_budget.h"
+#include "broker/core/shard/memory_account.h"
 #include "broker/core/node/node.h"
 #include "broker/io/auth/secret.h"
 
@@ -26,8 +26,8 @@ struct peers_options {
     struct node *node;
     const struct config *config;
     const struct secret *secret;
-    const struct memory_budget *memory; /* or NULL */
-    struct certificates *certificates;  /* NULL: TLS is off */
+    struct memory_account *memory;     /* or NULL */
+    struct certificates *certificates; /* NULL: TLS is off */
     struct uuid cluster_id;
     int32_t node_id;
     unsigned shard;

@@ -2,6 +2,7 @@
 #include "broker/io/server/budget.h"
 
 #include "broker/io/sys/processors.h"
+#include "proto/base/amount.h"
 #include "proto/base/check.h"
 #include "storage/journal/hot_buffer.h"
 
@@ -17,11 +18,10 @@
 #include <unistd.h>
 
 enum {
-    SOCKET_BYTES = 4096, /* the kernel's socket, inode, file and epoll entry */
     STACK_BYTES = 1024 * 1024,
     PROGRAM_BYTES = 32 * 1024 * 1024, /* of the address space: code and libraries */
     TRIM_MS = 1000,
-    TRIM_BYTES_PER_MS = 1024 * 1024, /* of the limit, while it is exhausted */
+    TRIM_BYTES_PER_MS = 1024 * 1024, /* of the limit */
 };
 
 /* ---- the limit ---- */
@@ -85,7 +85,6 @@ struct memory_plan budget_fit(struct config *c, unsigned shards, uint64_t limit)
                              ? 0
                              : (uint64_t)config_number(c, CONFIG_HOT_BYTES);
     struct memory_plan plan = memory_plan_make(limit, shards, hot);
-    const uint64_t share = plan.pool / shards;
     const uint64_t frame = (uint64_t)config_number(c, CONFIG_FRAME_BYTES_MAX);
     const uint64_t body = (uint64_t)config_number(c, CONFIG_HTTP_BODY_BYTES);
 
@@ -93,14 +92,11 @@ struct memory_plan budget_fit(struct config *c, unsigned shards, uint64_t limit)
         budget_set_bytes(c, CONFIG_MEMORY_LIMIT, limit);
     budget_lower_default(c, CONFIG_HOT_BYTES, plan.hot);
     budget_lower_default(c, CONFIG_COMPACT_BYTES, plan.compaction);
-    budget_lower_default(c, CONFIG_MEMORY_REQUESTS,
-                         share > plan.batches + plan.requests_min ? share - plan.batches
-                                                                  : plan.requests_min);
-    budget_lower_default(c, CONFIG_HTTP_BODY_BYTES, plan.body_max);
-    if (!budget_is_default(c, CONFIG_FRAME_BYTES_MAX) && plan.request_max < frame)
-        plan.request_max = frame;
-    if (!budget_is_default(c, CONFIG_HTTP_BODY_BYTES) && plan.request_max < 4 * body)
-        plan.request_max = 4 * body;
+    plan.requests = (uint64_t)config_number(c, CONFIG_MEMORY_REQUESTS);
+    if (!budget_is_default(c, CONFIG_FRAME_BYTES_MAX))
+        plan.configured_item = frame;
+    if (!budget_is_default(c, CONFIG_HTTP_BODY_BYTES) && plan.configured_item < 4 * body)
+        plan.configured_item = 4 * body;
     return plan;
 }
 
@@ -157,20 +153,26 @@ void budget_prepare_process(void)
 
 /* ---- samples ---- */
 
-void budget_open(struct budget *b, struct memory_plan plan, unsigned shards,
-                 const atomic_uint *sockets)
+static void budget_lock(bool is_locked)
+{
+    static pthread_mutex_t mutex = PTHREAD_MUTEX_INITIALIZER;
+
+    CHECK((is_locked ? pthread_mutex_lock : pthread_mutex_unlock)(&mutex) == 0);
+}
+
+void budget_open(struct budget *b, struct memory_plan plan, const atomic_uint *sockets)
 {
     *b = (struct budget){.sockets = sockets,
                          .statm_fd = open("/proc/self/statm", O_RDONLY | O_CLOEXEC)};
-    memory_budget_init(&b->memory, plan, shards);
-    hot_buffers_limit_cache(plan.batches * shards);
+    b->memory = memory_account_new(plan, budget_lock);
+    hot_buffers_limit_cache(plan.batches * plan.shards);
 }
 
 void budget_close(struct budget *b)
 {
     if (b->statm_fd >= 0)
         close(b->statm_fd);
-    memory_budget_release(&b->memory);
+    memory_account_free(b->memory);
 }
 
 /* The line begins with the pages that are mapped, resident, and resident of files. */
@@ -185,37 +187,29 @@ static uint64_t budget_anonymous_bytes(const struct budget *b)
     return (resident - strtoull(at, NULL, 10)) * (uint64_t)sysconf(_SC_PAGESIZE);
 }
 
-/* True for one caller in each interval. */
-static bool budget_is_due(_Atomic int64_t *last_ms, int64_t now_ms, int64_t interval_ms)
+/* The C library keeps free pages, which count against the limit like any others. A trim
+ * takes longer for a larger heap. */
+static void budget_trim_heap(struct budget *b, int64_t now_ms)
 {
-    int64_t last = atomic_load_explicit(last_ms, memory_order_relaxed);
+    const uint64_t limit = memory_account_plan(b->memory)->limit;
 
-    return now_ms - last >= interval_ms &&
-           atomic_compare_exchange_strong(last_ms, &last, now_ms);
+    if (memory_used(b->memory, MEMORY_OTHER) <= limit / 16 ||
+        now_ms - b->trimmed_ms < (int64_t)amount_min(limit / TRIM_BYTES_PER_MS, TRIM_MS))
+        return;
+    b->trimmed_ms = now_ms;
+    malloc_trim(0);
 }
 
-/* A trim takes longer for a larger heap. */
-static int64_t budget_trim_interval_ms(const struct budget *b)
+void budget_sample(struct budget *b, int64_t now_ms)
 {
-    const int64_t ms = (int64_t)(b->memory.plan.limit / TRIM_BYTES_PER_MS);
-
-    return ms < TRIM_MS && memory_budget_is_exhausted(&b->memory, true) ? ms : TRIM_MS;
-}
-
-int64_t budget_sample(struct budget *b, int64_t now_ms)
-{
-    if (!budget_is_due(&b->begun_ms, now_ms, BUDGET_SAMPLE_MS))
-        return atomic_load(&b->sampled_ms);
-    /* The C library keeps free pages, which count against the limit like any others. */
-    if (memory_budget_part(&b->memory, MEMORY_OTHER) > b->memory.plan.limit / 16 &&
-        budget_is_due(&b->trimmed_ms, now_ms, budget_trim_interval_ms(b)))
-        malloc_trim(0);
-    memory_budget_update(
-        &b->memory,
-        (struct memory_sample){.process = budget_anonymous_bytes(b),
-                               .kernel = (uint64_t)atomic_load(b->sockets) * SOCKET_BYTES,
-                               .records = hot_buffers_allocated(),
-                               .tls = atomic_load(&tls_bytes)});
-    atomic_store(&b->sampled_ms, now_ms);
-    return now_ms;
+    if (now_ms - b->sampled_ms < BUDGET_SAMPLE_MS ||
+        atomic_exchange(&b->is_sampling, true))
+        return;
+    b->sampled_ms = now_ms;
+    memory_charge(b->memory, MEMORY_RECORDS, &b->record_bytes, hot_buffers_allocated());
+    memory_charge(b->memory, MEMORY_TLS, &b->tls_bytes, atomic_load(&tls_bytes));
+    b->process = budget_anonymous_bytes(b) + (uint64_t)*b->sockets * BUDGET_SOCKET_BYTES;
+    memory_sample(b->memory, b->process);
+    b->is_sampling = false;
+    budget_trim_heap(b, now_ms);
 }

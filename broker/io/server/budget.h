@@ -1,41 +1,43 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * The memory budget (core/shard/memory_budget.h) in a real process: its limit, the
+ * The memory account (core/shard/memory_account.h) in a real process: its limit, the
  * defaults that follow from it, and the samples that keep it up to date. */
 #pragma once
 
 #include "broker/core/settings/config.h"
-#include "broker/core/shard/memory_budget.h"
+#include "broker/core/shard/memory_account.h"
+
+#include <stdatomic.h>
 
 enum {
     BUDGET_LIMIT_MIN = 32 * 1024 * 1024, /* and as much for each shard by default */
     BUDGET_SAMPLE_MS = 10,
+    BUDGET_SOCKET_BYTES = 4096, /* the kernel's socket, inode, file and epoll entry */
 };
 
 struct budget {
-    struct memory_budget memory;
+    struct memory_account *memory;
     const atomic_uint *sockets;
     int statm_fd; /* -1: there is no /proc */
-    _Atomic int64_t begun_ms,
-        sampled_ms; /* of the newest sample, and the newest complete one */
-    _Atomic int64_t trimmed_ms;
+    _Atomic int64_t sampled_ms, trimmed_ms;
+    atomic_bool is_sampling;
+    _Atomic uint64_t process;       /* the newest sample */
+    size_t record_bytes, tls_bytes; /* as charged */
 };
 
 /* memory.limit, or else what the machine, the control group and the process' limits
  * allow. */
 uint64_t budget_limit(const struct config *c);
 
-/* Sets memory.limit, and lowers the defaults of the other memory settings and of
- * http.body.bytes.max to what it allows. Values that somebody has set stay. */
+/* Sets memory.limit, and lowers the defaults of the other memory settings to what it
+ * allows. Values that somebody has set stay. */
 struct memory_plan budget_fit(struct config *c, unsigned shards, uint64_t limit);
 
 /* Before any thread starts, and before OpenSSL is used. */
 void budget_prepare_process(void);
 
 /* `sockets`: the number of accepted ones; it outlives the budget. */
-void budget_open(struct budget *b, struct memory_plan plan, unsigned shards,
-                 const atomic_uint *sockets);
+void budget_open(struct budget *b, struct memory_plan plan, const atomic_uint *sockets);
 void budget_close(struct budget *b);
-/* From any thread: updates the budget, unless that was done within BUDGET_SAMPLE_MS.
- * Returns the time of the sample by which the budget answers. */
-int64_t budget_sample(struct budget *b, int64_t now_ms);
+/* From any thread: updates the budget, unless that was done within BUDGET_SAMPLE_MS. */
+void budget_sample(struct budget *b, int64_t now_ms);

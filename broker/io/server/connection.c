@@ -7,19 +7,20 @@
 #include "broker/core/settings/config.h"
 #include "broker/core/shard/metrics.h"
 #include "broker/io/sys/log_sink.h"
-#include "broker/io/server/overload.h"
+#include "broker/io/server/connection_memory.h"
 #include "broker/io/server/session.h"
 #include "broker/io/server/socket_budget.h"
 #include "proto/base/check.h"
 #include "proto/base/memory.h"
 
+#include <poll.h>
 #include <stdlib.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
-enum { SPARE_CALLS = 256, GROWTH = 4 };
+enum { SPARE_CALLS = 256 };
 
 static const char anonymous[] = "User:ANONYMOUS";
 
@@ -40,7 +41,7 @@ static bool has_many_calls(const struct connection *c, size_t part)
  * a little of it is read. */
 static bool has_enough_in_line(const struct connection *c)
 {
-    return turns_are_held(&c->turns) && c->calls_cost + c->in_whole > SEAT_SMALL;
+    return turns_are_held(&c->turns) && c->calls_cost + c->in_whole > MEMORY_SMALL_BYTES;
 }
 
 /* Until it is known who it is, one request at a time is enough. */
@@ -68,12 +69,12 @@ static bool waits_for_backlog(const struct connection *c)
            c->calls_cost > CONNECTION_BACKLOG_BYTES;
 }
 
-/* However much room there is. */
+/* Even below connection.buffer.bytes. */
 static bool is_held(const struct connection *c)
 {
     return c->move.held || c->has_queued_hello || waits_for_login(c) ||
            is_greeted_elsewhere(c) || quotas_hold(c) || waits_for_call(c) ||
-           waits_for_backlog(c);
+           waits_for_backlog(c) || connection_exceeds_share(c);
 }
 
 bool connection_is_full(const struct connection *c)
@@ -86,7 +87,7 @@ void connection_make_runnable(struct connection *c)
 {
     if (c->queue != NULL || c->state == CONNECTION_GONE)
         return;
-    c->queue = c->in_whole > SEAT_SMALL ? &c->set->bulky : &c->set->runnable;
+    c->queue = c->in_whole > MEMORY_SMALL_BYTES ? &c->set->bulky : &c->set->runnable;
     TAILQ_INSERT_TAIL(c->queue, c, runnable_link);
 }
 
@@ -118,33 +119,13 @@ void connection_resume(struct connection *c)
 {
     CHECK(c->is_paused);
     c->is_paused = false;
+    c->input_ms += c->set->now.mono_ms - c->paused_ms;
     if (c->frame_ms > 0)
         c->frame_ms += c->set->now.mono_ms - c->paused_ms;
     if (!c->eof)
         event_add(&c->read, NULL);
     /* Whole messages may lie in the buffer already. */
     connection_make_runnable(c);
-}
-
-/* What takes the shard's last memory are mostly records that wait to be replicated: were
- * the other brokers not heard either, they would wait for ever. Those who greet may be
- * brokers too, and have but a small frame to say so. */
-static bool comes_first(const struct connection *c)
-{
-    return c->peer >= 0 || c->state < CONNECTION_OPEN;
-}
-
-void connection_account(struct connection *c)
-{
-    const size_t out = output_memory(&c->out);
-    size_t in = 0;
-
-    if (c->in != NULL)
-        in = c->claim.state == CLAIM_GIVEN ? c->in_end - c->in_begin : c->in->capacity;
-    c->seat.first = comes_first(c);
-    c->seat.is_broker = c->peer >= 0;
-    intake_hold(&c->set->intake, &c->seat, c->calls_cost + out + in);
-    intake_hold_output(&c->set->intake, &c->seat, c->peer < 0 ? out : 0);
 }
 
 static void on_event(evutil_socket_t fd, short what, void *arg)
@@ -164,9 +145,7 @@ static void on_event(evutil_socket_t fd, short what, void *arg)
 void connection_join(struct connections *s, struct connection *c)
 {
     c->set = s;
-    c->seat = (struct seat){
-        .finished = c->seat.finished, .first = comes_first(c), .is_broker = c->peer >= 0};
-    c->claim = (struct claim){.seat = &c->seat, .by_peer = true};
+    connection_memory_join(c);
     event_assign(&c->read, s->o.base, c->fd, EV_READ | EV_PERSIST, on_event, c);
     event_assign(&c->write, s->o.base, c->fd, EV_WRITE, on_event, c);
     event_add(&c->read, NULL);
@@ -260,13 +239,12 @@ void connection_leave(struct connection *c)
     event_del(&c->read);
     event_del(&c->write);
     leave_lists(c);
+    connection_return_input(c);
     if (c->in_end > c->in_begin)
         connection_shrink(c);
     else
         connection_release_input(c);
-    intake_drop(&s->intake, &c->claim);
-    intake_hold(&s->intake, &c->seat, 0);
-    intake_hold_output(&s->intake, &c->seat, 0);
+    connection_memory_leave(c);
     TAILQ_REMOVE(&s->all, c, all_link);
     count_less(s);
 }
@@ -292,6 +270,8 @@ void connection_free_when_done(struct connection *c)
     quotas_forget(c);
     if (c->protocol_state != NULL)
         c->protocol->free_state(c);
+    c->calls_cost = 0;
+    connection_account(c);
     secure_free(c->out.secure);
     free(c->acquaintance);
     free(c->quota_id);
@@ -318,9 +298,8 @@ void connection_drop(struct connection *c)
     quotas_closed(c);
     c->closing_ms = c->set->now.mono_ms + CONNECTION_CLOSING_MS;
     connection_release_input(c);
-    intake_drop(&c->set->intake, &c->claim);
     output_release(&c->out);
-    connection_account(c);
+    connection_memory_leave(c);
     atomic_fetch_sub(c->set->o.total, 1);
     count_less(c->set);
     if (c->protocol_state != NULL)
@@ -370,7 +349,7 @@ void connection_finish(struct connection *c, const char *why)
     event_del(&c->read);
     greetings_leave_queue(c);
     connection_release_input(c);
-    intake_drop(&c->set->intake, &c->claim);
+    connection_return_input(c);
     quotas_closed(c);
     connection_touch(c);
 }
@@ -419,11 +398,19 @@ static void connection_end_output(struct connection *c)
     connection_make_runnable(c);
 }
 
-void connection_note_progress(struct connection *c, size_t bytes)
+void connection_note_progress(const struct connection *c, int64_t *since_ms, size_t bytes)
 {
-    if (c->stall_ms > 0)
-        c->stall_ms =
-            intake_pace(c->stall_ms, bytes, CONNECTION_TAKEN_PER_MS, c->set->now.mono_ms);
+    const int64_t later_ms = *since_ms + (int64_t)(bytes / CONNECTION_TAKEN_PER_MS);
+
+    if (*since_ms > 0)
+        *since_ms = later_ms < c->set->now.mono_ms ? later_ms : c->set->now.mono_ms;
+}
+
+bool connection_is_blocked_since(const struct connection *c, int64_t since_ms)
+{
+    struct pollfd room = {.fd = c->fd, .events = POLLOUT};
+
+    return c->stall_ms > 0 && c->stall_ms <= since_ms && poll(&room, 1, 0) == 0;
 }
 
 static void send_output(struct connection *c)
@@ -439,11 +426,7 @@ static void send_output(struct connection *c)
     metric_add(c->set->o.metrics, METRIC_BYTES_OUT, written);
     if (written > 0)
         c->traffic_ms = c->set->now.mono_ms;
-    c->sent += written;
     if (c->out.bytes == 0) {
-        intake_finished(&c->seat, c->sent);
-        intake_taken(&c->set->intake, &c->seat);
-        c->sent = 0;
         c->stall_ms = 0;
         if (c->protocol_state != NULL && c->protocol->sent != NULL)
             c->protocol->sent(c);
@@ -451,7 +434,7 @@ static void send_output(struct connection *c)
     }
     if (c->stall_ms == 0)
         c->stall_ms = c->set->now.mono_ms;
-    connection_note_progress(c, written);
+    connection_note_progress(c, &c->stall_ms, written);
     c->writing = true;
     event_add(&c->write, NULL);
 }
@@ -474,7 +457,7 @@ void connection_settle(struct connection *c)
     if (c->state == CONNECTION_CLOSING && idle) {
         start_to_linger(c);
     } else if (connection_reads(c) &&
-               (connection_is_full(c) || c->claim.state == CLAIM_WAITS)) {
+               (connection_is_full(c) || memory_is_waiting(&c->input_wait))) {
         connection_pause(c);
     } else if (c->is_paused && connection_reads(c) && has_room_again(c)) {
         connection_resume(c);
@@ -494,8 +477,7 @@ struct call *connection_call(struct connection *c)
     } else {
         call = must_alloc(sizeof(struct quota_call));
     }
-    *quota_call_of(call) =
-        (struct quota_call){.call = {.connection = c, .claim = {.seat = &c->seat}}};
+    *quota_call_of(call) = (struct quota_call){.call = {.connection = c}};
     call->request.client_id = c->client_id;
     call->request.host = c->host;
     call->request.is_encrypted = connection_is_encrypted(c);
@@ -563,6 +545,7 @@ void connection_ask(struct connection *c, struct call *call, size_t message_byte
 void connection_end_call(struct connection *c, struct call *call)
 {
     CHECK(c->calls > 0 && c->set->calls > 0);
+    connection_return_output(call, false);
     c->calls--;
     c->calls_cost -= call->cost;
     c->set->calls--;
@@ -591,7 +574,6 @@ void connection_answer(struct request *r)
     struct call *call = container_of(r, struct call, request);
     struct connection *c = call->connection;
 
-    intake_drop(&c->set->intake, &call->claim);
     moves_note(c, r->shards);
     quotas_charge(c, call);
     if (c->protocol->ask != NULL)
@@ -602,112 +584,13 @@ void connection_answer(struct request *r)
     connection_free_when_done(c);
 }
 
-/* A reader may have some times what it has taken before: who stops at once holds little.
- */
-bool connection_claim_answer(struct call *call, size_t most)
-{
-    struct connections *s = call->connection->set;
-    struct seat *seat = &call->connection->seat;
-    struct allowance *a = call->allowance;
-    const size_t least = a->least < most ? a->least : most;
-
-    if (!seat->first && most / GROWTH > seat->finished)
-        most = GROWTH * seat->finished;
-    if (call->claim.state == CLAIM_NONE) {
-        call->claim.is_fetch = !a->is_unmetered && !seat->first;
-        call->claim.is_behind = call->claim.is_fetch &&
-                                intake_has_many_readers(&s->intake) &&
-                                overload_has_unread_output(call->connection);
-    }
-    if (!intake_claim(&s->intake, &call->claim, least, most, s->now.mono_ms))
-        return false;
-    a->bytes = call->claim.bytes;
-    a->share = call->claim.bytes_max;
-    return true;
-}
-
-/* A read that waits for records can stay for long, and must leave the room for small
- * requests. It counts as a part of its connection. One byte remains, as a seat that holds
- * nothing has no answer to come (intake_hold). */
-static void connection_note_idle_read(struct call *call)
-{
-    enum { CALLS_MAX = 16, COST_MAX = 16 * 1024 };
-    struct connection *c = call->connection;
-
-    if (call->cost <= 1 || call->cost > COST_MAX || c->calls > CALLS_MAX)
-        return;
-    c->calls_cost -= call->cost - 1;
-    call->cost = 1;
-    connection_account(c);
-}
-
-bool connection_allow(struct connections *s, struct allowance *a)
-{
-    struct call *call = container_of(a->request, struct call, request);
-    size_t most;
-
-    quotas_charge_read(call);
-    call->allowance = a;
-    call->connection->seat.first = comes_first(call->connection);
-    if (call->connection->state == CONNECTION_GONE && !a->is_unmetered) {
-        intake_drop(&s->intake, &call->claim);
-        a->bytes = 0;
-        return true;
-    }
-    most = a->most > 0 && !a->is_unmetered ? quotas_allow_fetch(call) : a->most;
-    if (most > 0)
-        return connection_claim_answer(call, most);
-    intake_drop(&s->intake, &call->claim);
-    if (a->most == 0)
-        connection_note_idle_read(call);
-    return a->most == 0;
-}
-
-static void let_in(struct claim *claim)
-{
-    if (claim->by_peer) {
-        struct connection *c = container_of(claim, struct connection, claim);
-
-        if (c->is_paused && !connection_is_full(c))
-            connection_resume(c);
-        else if (c->is_paused)
-            connection_pause(c); /* for another reason now */
-    } else {
-        struct call *call = container_of(claim, struct call, claim);
-
-        call->allowance->bytes = claim->bytes;
-        call->allowance->ready(call->allowance);
-    }
-}
-
-void connections_let_in(struct connections *s)
-{
-    struct claim *claim;
-
-    while ((claim = intake_next(&s->intake, s->now.mono_ms)) != NULL)
-        let_in(claim);
-}
-
-void connections_end_waits(struct connections *s)
-{
-    struct claim *claim = TAILQ_FIRST(&s->intake.waiting), *next;
-
-    for (; claim != NULL; claim = next) {
-        next = TAILQ_NEXT(claim, link);
-        if (claim->by_peer)
-            continue;
-        intake_drop(&s->intake, claim); /* so that it is not let in twice */
-        let_in(claim);
-    }
-}
-
 const char *connection_overdue(const struct connection *c, int64_t now_ms,
                                int64_t idle_ms)
 {
     if (c->state >= CONNECTION_CLOSING)
         return now_ms >= c->closing_ms ? "the client did not close the connection in time"
                                        : NULL;
-    if (overload_output_is_blocked_since(c, now_ms - CONNECTION_STALL_MS))
+    if (connection_is_blocked_since(c, now_ms - CONNECTION_STALL_MS))
         return "the client does not read its responses";
     if (c->state < CONNECTION_OPEN && c->queued_ms == 0 &&
         now_ms - c->opened_ms >= CONNECTION_GREETING_MS)

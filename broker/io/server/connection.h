@@ -3,7 +3,7 @@
  * The connections of one shard: sockets on one side, requests and answers on the other.
  * Whatever a peer does, a connection costs bounded memory: input grows only as bytes
  * arrive, and who does not read the answers is not read from. What all of them may have
- * together, and who waits when that is short, is broker/core/shard/intake.h's to say.
+ * together, and who waits when that is short, is in connection_memory.h.
  * Peers that keep us waiting (for a greeting, for the rest of a frame, for room in their
  * window) are let go.
  *
@@ -12,7 +12,7 @@
 #pragma once
 
 #include "broker/core/security/acl_table.h"
-#include "broker/core/shard/intake.h"
+#include "broker/core/shard/memory_account.h"
 #include "broker/io/server/budget.h"
 #include "broker/io/net/chunk.h"
 #include "broker/io/server/greeter.h"
@@ -44,6 +44,7 @@ enum {
     CONNECTION_CLIENT_ID = 64,      /* what logs and handlers see of it */
     CONNECTION_QUOTA_ID_MAX = 1024, /* what quotas see of it */
     CONNECTION_GREETING_BYTES = 16 * 1024,
+    CONNECTION_PEEK_BYTES = 4096, /* so much of a message tells its size */
     CONNECTION_GREETING_MS = 10000,
     CONNECTION_FRAME_MS = 30000,
     CONNECTION_FRAME_BYTES_PER_MS = 64, /* on top: a large frame may take longer */
@@ -71,7 +72,7 @@ struct connections_options {
     const struct config *config;
     atomic_uint *total;                /* of the process: shared by all shards */
     struct quotas *quotas;             /* likewise; NULL: there are none */
-    struct budget *budget;             /* likewise; NULL: no limit */
+    struct budget *budget;             /* likewise */
     const struct secret *secret;       /* of the cluster */
     struct certificates *certificates; /* NULL: TLS is off */
     struct logins *logins;             /* NULL: nobody has to log in */
@@ -97,19 +98,17 @@ struct connections {
     struct buf *spare; /* a chunk that is filled up to `spare_used` */
     size_t spare_used;
     size_t frame_max, connection_max; /* bytes */
-    struct memory_budget *memory;     /* of o.budget, or NULL */
-    int64_t sampled_ms;      /* of the budget's sample that the intake's limits follow */
-    int64_t shed_ms;         /* when connections were last closed for their memory */
+    struct memory_account *account;   /* of o.budget */
+    struct memory_shard *memory;
+    struct memory_hold chunk_waste;
+    size_t client_bytes, socket_bytes; /* as charged */
     size_t socket_unsent;    /* of all clients, as last measured, and written since */
-    bool is_exhausted;       /* the budget, with the socket buffers */
-    int64_t measured_ms;     /* when their socket buffers were last measured */
     size_t surplus_accepted; /* connections beyond the budget, ever */
-    int64_t exhausted_ms;    /* while `is_exhausted`: when that was first seen */
-    struct intake intake;
-    struct seat strays; /* chunks of which little is needed, and of that nobody's */
-    int64_t short_ms;   /* when somebody last waited long for memory; 0: nobody */
-    size_t calls;       /* at the node */
-    bool has_backlog;   /* connections_set_backlog */
+    int64_t measured_ms;     /* when their socket buffers were last measured */
+    int64_t reclaimed_ms;
+    int64_t short_ms; /* when somebody last waited long for memory; 0: nobody */
+    size_t calls;     /* at the node */
+    bool has_backlog; /* connections_set_backlog */
     bool stopping;
     struct inbox inbox;
     struct sessions *sessions;  /* or NULL, as o.logins */
@@ -149,8 +148,13 @@ struct connection {
     size_t in_whole;          /* bytes of the message in front, 0: unknown */
     uint32_t chunk_bytes;     /* how much to offer to the next read */
     int32_t fetch_session_id; /* of its last fetch in Kafka's protocol, or 0 */
-    struct seat seat;
-    struct claim claim; /* for the rest of that message, or for the next read */
+    uint32_t largest_message; /* that it has sent whole */
+
+    /* connection_memory.h */
+    unsigned waiting_calls;
+    struct memory_hold input, output, unqueued;
+    struct memory_wait input_wait;
+    size_t input_reserved, output_reserved;
 
     unsigned calls;     /* at the node, or answered and waiting for those before them */
     int32_t peer;       /* what has proved to be a broker: its id; else -1 */
@@ -158,10 +162,10 @@ struct connection {
     struct turns turns; /* whose turn it is, where there is an order */
     struct move move;
     struct quota_client *quota; /* its limits; or NULL */
-    size_t sent;                /* bytes since there was nothing to send */
 
     int64_t opened_ms, traffic_ms; /* last byte in or out */
     int64_t frame_ms;   /* when the unfinished message began; 0: there is none */
+    int64_t input_ms;   /* since when that message makes no progress */
     int64_t paused_ms;  /* since when it is not read from, if it is not */
     int64_t stall_ms;   /* since when nothing can be sent; 0: it can */
     int64_t closing_ms; /* when it must be over */
@@ -174,12 +178,13 @@ struct connection {
     bool mute : 1; /* it is closing, and what is still under way is not answered */
     bool is_dirty : 1, is_paused : 1, is_backlogged : 1;
     bool is_beyond_budget : 1;  /* only a broker is admitted */
+    bool reserves_whole : 1;    /* input_reserved is for the whole message in front */
     bool has_queued_hello : 1;  /* in connections.hellos */
     bool has_socket_input : 1;  /* much, when it was last measured */
     bool sends_one_way : 1;     /* a request of it had no answer */
     bool was_acknowledged : 1;  /* a request with records had an answer */
     bool was_seen_closed : 1;   /* by a sweep */
-    unsigned unread_rounds : 6; /* of OVERLOAD_SHED_MS, in which the kernel's output has
+    unsigned unread_rounds : 6; /* of MEMORY_CHECK_MS, in which the kernel's output has
                                    not shrunk */
     bool is_revoked : 1;        /* its user was removed, or its certificate revoked */
     bool has_certificate : 1;   /* the client has shown one, and it is trusted */

@@ -25,23 +25,18 @@ bool connection_is_full(const struct connection *c);
 void connection_pause(struct connection *c);
 void connection_resume(struct connection *c);
 void connection_make_runnable(struct connection *c);
-/* Bring the books up to date after anything changed. */
-void connection_account(struct connection *c);
-/* So many bytes have entered or left its socket, which shortens a stall. */
-void connection_note_progress(struct connection *c, size_t bytes);
+/* A transfer of so many bytes shortens the stall that began at `*since_ms`, if any. */
+void connection_note_progress(const struct connection *c, int64_t *since_ms,
+                              size_t bytes);
 /* Send, and draw the conclusions: may close it and, with nothing at the node, free it. */
 void connection_settle(struct connection *c);
 void connection_drop(struct connection *c);
-/* Whoever waited for memory, and has some now, goes on. */
-void connections_let_in(struct connections *s);
-/* The node stops: whoever waits to be answered goes on, to be refused. */
-void connections_end_waits(struct connections *s);
+/* Whether output has waited here since `since_ms` or longer, and the socket is still
+ * full. One with room has been read, for example while the broker was paused. */
+bool connection_is_blocked_since(const struct connection *c, int64_t since_ms);
 /* What is gone is freed once nothing of it is at the node any more. */
 void connection_free_when_done(struct connection *c);
 void connection_linger_on(struct connection *c);
-/* Claim memory for up to `most` bytes of the call's allowance. False: its `ready` runs
- * later. */
-bool connection_claim_answer(struct call *call, size_t most);
 /* A call is over, with an answer for the output or without. */
 void connection_put_answer(struct connection *c, struct call *call);
 void connection_end_call(struct connection *c, struct call *call);

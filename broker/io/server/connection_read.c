@@ -5,15 +5,16 @@
  * it, in memory that never exceeds twice what has arrived (or what an earlier message of
  * the same connection needed). */
 #include "broker/io/server/connection_inner.h"
+#include "broker/io/server/connection_memory.h"
 
 #include "broker/core/shard/metrics.h"
+#include "proto/base/amount.h"
 #include "proto/base/check.h"
 
 #include <string.h>
 
 enum {
     ROOM_MIN = 16384, /* less is not worth a system call */
-    STASH_MAX = 2048, /* so much of an unfinished message moves out of its chunk */
 };
 
 static size_t have(const struct connection *c)
@@ -62,7 +63,7 @@ void connection_shrink(struct connection *c)
 {
     struct buf *exact;
 
-    if (c->in == NULL || have(c) == 0 || c->in->capacity == have(c))
+    if (c->in == NULL || have(c) == 0 || c->in->capacity == have(c) || c->reserves_whole)
         return;
     c->set->received += have(c); /* copying takes as long */
     exact = buf_new(have(c));
@@ -72,9 +73,12 @@ void connection_shrink(struct connection *c)
 
 /* How large the next buffer should be: room for a good read, and for the message in
  * front as far as what has arrived vouches for it. */
-static size_t wanted_bytes(const struct connection *c)
+static size_t wanted_bytes(const struct connection *c, size_t reserved)
 {
-    size_t vouched = have(c) * 2 > c->seat.finished ? have(c) * 2 : c->seat.finished;
+    size_t vouched =
+        c->reserves_whole
+            ? c->in_whole
+            : have(c) + amount_max(have(c), amount_min(c->largest_message, reserved));
     size_t whole = c->in_whole < vouched ? c->in_whole : vouched;
     size_t want = c->chunk_bytes;
 
@@ -94,10 +98,10 @@ static bool has_room(const struct connection *c)
 }
 
 /* False without memory. */
-static bool make_room(struct connection *c)
+static bool make_room(struct connection *c, size_t reserved)
 {
     struct connections *s = c->set;
-    size_t want = wanted_bytes(c);
+    size_t want = wanted_bytes(c, reserved);
     struct buf *chunk = s->spare;
     size_t used = s->spare_used;
 
@@ -122,21 +126,6 @@ static void adapt(struct connection *c, size_t room, size_t n)
         c->chunk_bytes = CHUNK_LARGE;
     else if (n < room && n < CHUNK_SMALL / 4)
         c->chunk_bytes = CHUNK_SMALL;
-}
-
-/* Is there memory for the rest of the message in front, or for the beginning of one? If
- * not, the connection stands in line now. What is free in its buffer is for that rest. */
-static bool may_go_on(struct connection *c)
-{
-    const bool is_known = c->in_whole > have(c);
-    const size_t most = is_known ? c->in_whole - have(c) : CHUNK_SMALL;
-
-    if (is_known && c->claim.state == CLAIM_NONE)
-        intake_hold(&c->set->intake, &c->seat,
-                    c->calls_cost + output_memory(&c->out) + have(c));
-    c->claim.begun = have(c) > 0;
-    return intake_claim(&c->set->intake, &c->claim, is_known ? most : SEAT_FIRST, most,
-                        c->set->now.mono_ms);
 }
 
 /* Handshakes are made elsewhere; it is not read from meanwhile. */
@@ -170,21 +159,17 @@ static enum status read_some(struct connection *c, size_t room, size_t *len)
     return st;
 }
 
-static void receive(struct connection *c)
+static void receive(struct connection *c, size_t reserved)
 {
     enum status st;
     size_t room, n;
 
     c->readable = false;
-    if (!make_room(c)) {
+    if (!make_room(c, reserved)) {
         connection_abort(c, "no memory to read from the connection");
         return;
     }
-    room = c->in->capacity - c->in_end;
-    if (c->state == CONNECTION_NEW && room > SEAT_FIRST)
-        room = SEAT_FIRST;
-    if (room > c->claim.bytes && !intake_has_plenty(&c->set->intake))
-        room = c->claim.bytes;
+    room = amount_min(c->in->capacity - c->in_end, reserved);
     st = read_some(c, room, &n);
     if (st == STATUS_CLOSED) {
         c->eof = true;
@@ -198,6 +183,7 @@ static void receive(struct connection *c)
         c->set->received += n;
         c->traffic_ms = c->set->now.mono_ms;
         metric_add(c->set->o.metrics, METRIC_BYTES_IN, n);
+        connection_note_progress(c, &c->input_ms, n);
         adapt(c, room, n);
     }
 }
@@ -213,7 +199,7 @@ static bool take_one(struct connection *c)
         return false;
     taken = c->protocol->take(c, in, &c->in_whole);
     CHECK(taken <= in.len);
-    intake_finished(&c->seat, taken);
+    c->largest_message = (uint32_t)amount_max(c->largest_message, taken);
     if (taken > 0 && connection_reads(c)) {
         c->in_begin += taken;
         c->in_whole = 0;
@@ -222,20 +208,15 @@ static bool take_one(struct connection *c)
     return taken > 0;
 }
 
-/* What was claimed for reading anything is over once it is known what is in front. */
+/* A reservation or a wait is for the message in front. */
 static bool take_next(struct connection *c)
 {
-    struct intake *i = &c->set->intake;
     const size_t whole_before = c->in_whole;
     const bool taken = take_one(c);
 
-    if (!connection_reads(c))
-        return false;
-    if (c->in_whole > 0 && c->in_whole == whole_before)
-        intake_arrived(i, &c->claim, c->in_whole - have(c), c->set->now.mono_ms);
-    else if (c->in_whole > 0 || c->claim.state == CLAIM_GIVEN)
-        intake_drop(i, &c->claim);
-    return taken;
+    if (c->in_whole != whole_before)
+        connection_return_input(c);
+    return taken && connection_reads(c);
 }
 
 /* After the last whole message: what is left? */
@@ -246,29 +227,27 @@ static void leave(struct connection *c)
 
     if (n == 0) {
         connection_release_input(c);
-        if (c->claim.state == CLAIM_GIVEN)
-            intake_drop(&c->set->intake, &c->claim);
         return;
     }
     is_full = connection_is_full(c);
     /* Whole messages that we leave lying are not the peer's fault. */
-    if (c->frame_ms == 0 && !is_full &&
-        (c->in_whole > 0 || c->claim.state != CLAIM_WAITS))
-        c->frame_ms = c->set->now.mono_ms;
-    if (c->claim.state == CLAIM_WAITS || (is_full && n <= c->in->capacity / 2) ||
-        (n <= (intake_has_plenty(&c->set->intake) ? STASH_MAX : ROOM_MIN) &&
-         c->in->capacity >= CHUNK_SMALL))
+    if (c->frame_ms == 0 && !is_full)
+        c->frame_ms = c->input_ms = c->set->now.mono_ms;
+    if (memory_is_waiting(&c->input_wait) || (is_full && n <= c->in->capacity / 2) ||
+        (n <= CONNECTION_PEEK_BYTES && c->in->capacity >= CHUNK_SMALL))
         connection_shrink(c);
 }
 
 void connection_read(struct connection *c)
 {
-    const struct intake *i = &c->set->intake;
+    size_t reserved;
 
-    if (c->readable && !connection_is_full(c) && may_go_on(c))
-        receive(c);
-    while (connection_reads(c) && !connection_is_full(c) && have(c) > 0 &&
-           (intake_may_answer(i, &c->seat) || may_go_on(c)))
+    if (c->readable && !connection_is_full(c) &&
+        (reserved = connection_reserve_input(c)) > 0)
+        receive(c, reserved);
+    if (!c->reserves_whole)
+        c->input_reserved = 0;
+    while (connection_reads(c) && !connection_is_full(c) && have(c) > 0)
         if (!take_next(c))
             break;
     if (connection_reads(c))

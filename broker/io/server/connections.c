@@ -8,50 +8,43 @@
 #include "broker/core/shard/problems.h"
 #include "broker/io/net/listener.h"
 #include "broker/io/sys/log_sink.h"
-#include "broker/io/server/overload.h"
+#include "broker/io/server/client_close.h"
+#include "broker/io/server/connection_memory.h"
 #include "broker/io/sys/clock.h"
 #include "broker/io/server/recognise.h"
 #include "broker/io/server/session.h"
-#include "proto/base/amount.h"
 #include "proto/base/check.h"
 
 #include <stdlib.h>
 #include <string.h>
+#include <sys/eventfd.h>
 #include <sys/ioctl.h>
 #include <unistd.h>
 
 enum {
+    HELLO_POLL_MS = 25,
     SHORT_MS = 1000,
     SHORT_OVER_MS = 60000,
     TURN_BYTES = 8 * 1024 * 1024, /* so that small requests never wait long */
     RUNS_PER_SAMPLE = 64, /* connections, between two looks at the memory budget */
 };
 
-/* Of any protocol. A chunked HTTP body may have twice its size, and a head. */
-static size_t connections_message_bytes_max(const struct config *config)
+static void connections_wake(void *ctx)
 {
-    const int64_t frame = config_number(config, CONFIG_FRAME_BYTES_MAX);
-    const int64_t http = 2 * config_number(config, CONFIG_HTTP_BODY_BYTES) + CHUNK_LARGE;
-    const int64_t mqtt = config_number(config, CONFIG_MQTT_PACKET_BYTES);
-    const int64_t gateway = http > mqtt ? http : mqtt;
-
-    return (size_t)(frame > gateway ? frame : gateway);
+    CHECK(eventfd_write(((struct connections *)ctx)->o.wake_fd, 1) == 0);
 }
 
 void connections_init(struct connections *s, const struct connections_options *o)
 {
     *s = (struct connections){.o = *o};
-    s->memory = o->budget != NULL ? &o->budget->memory : NULL;
-    s->chunks = chunk_pool_new(memory_budget_plan(s->memory)->cache);
+    s->account = o->budget->memory;
+    s->memory = memory_account_shard(s->account, o->shard);
+    s->chunk_waste.lane = MEMORY_UNQUEUED;
+    s->chunks = chunk_pool_new(memory_account_plan(s->account)->cache);
     s->frame_max = (size_t)config_number(o->config, CONFIG_FRAME_BYTES_MAX);
     s->connection_max = (size_t)config_number(o->config, CONFIG_CONNECTION_BYTES);
-    intake_init(&s->intake, (size_t)config_number(o->config, CONFIG_MEMORY_REQUESTS),
-                connections_message_bytes_max(o->config));
-    s->intake.overdraft = s->memory != NULL ? &s->memory->overdraft : NULL;
-    s->intake.large_request = memory_budget_plan(s->memory)->large_request;
-    s->intake.reserve = memory_budget_plan(s->memory)->requests_min / 2;
-    if (s->intake.reserve > s->intake.limit / 4)
-        s->intake.reserve = s->intake.limit / 4;
+    if (o->wake_fd > 0)
+        memory_set_wake(s->memory, connections_wake, s);
     TAILQ_INIT(&s->all);
     TAILQ_INIT(&s->runnable);
     TAILQ_INIT(&s->bulky);
@@ -96,7 +89,7 @@ void connections_add(struct connections *s, int fd, const char *host,
         atomic_fetch_sub(s->o.total, 1);
         return;
     }
-    overload_admit(connection_new(s, fd, host, door));
+    connection_memory_admit(connection_new(s, fd, host, door));
     metric_add(s->o.metrics, METRIC_CONNECTIONS_TOTAL, 1);
 }
 
@@ -139,26 +132,10 @@ bool connection_may_be_broker(const struct connection *c)
     return c->set->o.secret->len > 0 && c->door->protocol == NULL;
 }
 
-/* libleat learns its limit from HELLO. Kafka's clients cannot, and repeat a refused
- * request for ever. So theirs only has to fit, with its copy, beside the store's share
- * and the memory that waiting does not free. */
-static uint64_t connection_request_memory_max(const struct connection *c)
-{
-    const struct memory_budget *b = c->set->memory;
-    uint64_t taken;
-
-    if (b == NULL || c->protocol != &kafka_protocol)
-        return memory_budget_plan(b)->request_max;
-    taken = b->plan.batches * b->shards;
-    for (enum memory_part part = 0; part < MEMORY_PARTS; part++)
-        if (part != MEMORY_REQUESTS && part != MEMORY_RECORDS)
-            taken += memory_budget_part(b, part);
-    return amount_max(b->plan.request_max, amount_minus(b->plan.limit, taken) / 2);
-}
-
 size_t connection_request_bytes_max(const struct connection *c, const char **limit)
 {
-    const uint64_t by_memory = connection_request_memory_max(c);
+    const uint64_t by_memory =
+        c->reserves_whole ? UINT64_MAX : memory_seen_item_max(c->set->memory);
     const bool is_by_memory = c->peer < 0 && by_memory < c->set->frame_max;
 
     *limit = is_by_memory ? "what memory.limit allows" : "frame.bytes.max";
@@ -167,7 +144,7 @@ size_t connection_request_bytes_max(const struct connection *c, const char **lim
 
 size_t connection_arena_bytes(const struct connection *c, size_t usual)
 {
-    const uint64_t by_memory = memory_budget_plan(c->set->memory)->request_max;
+    const uint64_t by_memory = memory_seen_item_max(c->set->memory);
 
     return c->peer < 0 && by_memory < usual ? by_memory : usual;
 }
@@ -216,7 +193,7 @@ static void run_all(struct connections *s, struct connection_list *queue, size_t
         more = c != last;
         run_one(c);
         if (count % RUNS_PER_SAMPLE == 0)
-            overload_follow_budget(s, clock_now().mono_ms);
+            connections_measure_memory(s, clock_now().mono_ms);
     }
 }
 
@@ -236,9 +213,9 @@ void connections_run(struct connections *s, struct instant now)
 {
     s->now = now;
     s->received = 0;
-    overload_follow_budget(s, now.mono_ms);
-    overload_shed(s);
-    connections_let_in(s);
+    connections_measure_memory(s, now.mono_ms);
+    connections_reclaim_memory(s);
+    memory_run(s->memory, now.mono_ms);
     inbox_run(&s->inbox);
     if (s->sessions != NULL)
         sessions_run(s);
@@ -285,18 +262,18 @@ bool connections_are_runnable(const struct connections *s)
 {
     return !TAILQ_EMPTY(&s->runnable) || !TAILQ_EMPTY(&s->bulky) ||
            !TAILQ_EMPTY(&s->dirty) || !TAILQ_EMPTY(&s->due) ||
-           intake_has_news(&s->intake) || greetings_may_admit(s);
+           memory_deadline(s->memory, s->now.mono_ms) == s->now.mono_ms ||
+           greetings_may_admit(s);
 }
 
 int64_t connections_deadline(const struct connections *s)
 {
-    const int64_t look_ms =
-        intake_is_short(&s->intake) || s->is_exhausted || !TAILQ_EMPTY(&s->hellos)
-            ? s->now.mono_ms + CLAIM_LOOK_MS
-            : INT64_MAX;
+    int64_t deadline_ms = memory_deadline(s->memory, s->now.mono_ms);
 
-    int64_t deadline_ms = look_ms < moves_deadline(s) ? look_ms : moves_deadline(s);
-
+    if (!TAILQ_EMPTY(&s->hellos) && s->now.mono_ms + HELLO_POLL_MS < deadline_ms)
+        deadline_ms = s->now.mono_ms + HELLO_POLL_MS;
+    if (moves_deadline(s) < deadline_ms)
+        deadline_ms = moves_deadline(s);
     if (s->sessions != NULL && sessions_deadline(s) < deadline_ms)
         deadline_ms = sessions_deadline(s);
     if (quotas_deadline(s) < deadline_ms)
@@ -311,7 +288,7 @@ static bool has_left(const struct connection *c)
     const size_t held = c->out.secure != NULL ? SECURE_HELD : 0;
     int there = 0;
 
-    return c->is_paused && c->in_whole > 0 && overload_has_closed(c) &&
+    return c->is_paused && c->in_whole > 0 && client_has_closed(c) &&
            ioctl(c->fd, FIONREAD, &there) == 0 &&
            c->in_end - c->in_begin + held + (size_t)there < c->in_whole;
 }
@@ -343,13 +320,7 @@ static void sweep_one(struct connection *c, struct instant now, int64_t idle_ms)
         connection_abort(c, NULL);
         return;
     }
-    if (overload_blocks_large_requests(c)) {
-        connection_abort(
-            c,
-            "the client has stopped in a large request, and others wait for its memory");
-        return;
-    }
-    overload_notice_gone(c);
+    client_notice_gone(c);
     if (c->state == CONNECTION_OPEN && c->protocol->tick != NULL)
         c->protocol->tick(c);
     if (c->frame_ms > 0 && now.mono_ms - c->traffic_ms >= 1000 &&
@@ -362,9 +333,7 @@ static void sweep_one(struct connection *c, struct instant now, int64_t idle_ms)
 /* Said once it lasts, and taken back when it has been over for long. */
 static void tell_of_shortage(struct connections *s)
 {
-    const struct claim *first = TAILQ_FIRST(&s->intake.waiting);
-
-    if (first != NULL && s->now.mono_ms - first->since_ms >= SHORT_MS) {
+    if (memory_oldest_wait_ms(s->account) <= s->now.mono_ms - SHORT_MS) {
         s->short_ms = s->now.mono_ms;
         problem_begin(s->o.node, PROBLEM_MEMORY_SHORT, "", NULL);
     } else if (s->short_ms > 0 && s->now.mono_ms - s->short_ms >= SHORT_OVER_MS) {
@@ -375,7 +344,8 @@ static void tell_of_shortage(struct connections *s)
 
 bool connections_need_sweep(const struct connections *s)
 {
-    return !TAILQ_EMPTY(&s->all) || s->spare != NULL || !chunk_pool_is_bare(s->chunks);
+    return !TAILQ_EMPTY(&s->all) || s->spare != NULL || !chunk_pool_is_bare(s->chunks) ||
+           s->socket_bytes + s->chunk_waste.bytes > 0;
 }
 
 void connections_sweep(struct connections *s, struct instant now)
@@ -410,7 +380,7 @@ void connections_stop(struct connections *s, struct instant now)
     if (s->sessions != NULL)
         sessions_end_waits(s);
     quotas_end_waits(s);
-    connections_end_waits(s);
+    memory_stop(s->memory, now.mono_ms);
 }
 
 bool connections_are_drained(const struct connections *s)

@@ -2,7 +2,7 @@
 #include "broker/io/server/greeter.h"
 
 #include "broker/io/server/connection_inner.h"
-#include "broker/io/server/overload.h"
+#include "broker/io/server/client_close.h"
 #include "broker/io/sys/fatal.h"
 #include "proto/base/check.h"
 #include "proto/base/memory.h"
@@ -195,8 +195,9 @@ void greetings_leave_queue(struct connection *c)
 static bool greetings_are_full(const struct connections *s)
 {
     return s->greeting_count >= GREETINGS_MAX ||
-           (s->greeting_count * GREETING_BYTES >= memory_budget_plan(s->memory)->cache &&
-            !memory_budget_admits_client(s->memory));
+           (s->greeting_count * GREETING_BYTES >=
+                memory_account_plan(s->account)->cache &&
+            memory_room(s->account, MEMORY_TLS) < GREETING_BYTES);
 }
 
 bool greetings_may_admit(const struct connections *s)
@@ -216,7 +217,7 @@ static void greetings_admit(struct connections *s)
         struct connection *c = TAILQ_FIRST(&s->hellos);
 
         greetings_leave_queue(c);
-        if (!overload_end_queue_wait(c)) {
+        if (!client_end_queue_wait(c)) {
             connection_abort(c, NULL);
             continue;
         }

@@ -4,6 +4,7 @@
 #include "broker/core/kafka/fetch_sessions.h"
 #include "broker/core/shard/metrics.h"
 #include "broker/io/server/connection_inner.h"
+#include "broker/io/server/connection_memory.h"
 #include "proto/base/check.h"
 
 enum { ACTIVE_MS = 1000, RELIEF = 8 };

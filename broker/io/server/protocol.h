@@ -6,7 +6,7 @@
  * row in connection.c's table. */
 #pragma once
 
-#include "broker/core/shard/intake.h"
+#include "broker/core/shard/memory_account.h"
 #include "broker/core/shard/request.h"
 
 struct connection;
@@ -17,13 +17,15 @@ struct call {
     struct request request;
     struct connection *connection;
     uint32_t correlation;
-    size_t cost;                 /* memory that it holds, for the budgets */
-    struct claim claim;          /* for what its answer will hold, */
-    struct allowance *allowance; /* and who wants to know */
-    bool answered;               /* and waits for those before it */
-    bool is_last;                /* the connection ends with its answer */
-    bool may_not_create;         /* its client is over the quota for creating topics */
-    int32_t throttle_ms;         /* how long its client is to wait (quotas.h) */
+    size_t cost; /* memory that it holds, for the budgets */
+    struct allowance *allowance;
+    struct memory_wait output_wait; /* for that allowance */
+    size_t output_reserved;
+    bool is_waiting;     /* for records, a quota or output memory */
+    bool answered;       /* and waits for those before it */
+    bool is_last;        /* the connection ends with its answer */
+    bool may_not_create; /* its client is over the quota for creating topics */
+    int32_t throttle_ms; /* how long its client is to wait (quotas.h) */
     SLIST_ENTRY(call) link;
     STAILQ_ENTRY(call) turn;
 };

@@ -5,8 +5,10 @@
 #include "broker/core/node/node.h"
 #include "broker/core/shard/metrics.h"
 #include "broker/io/server/connection_inner.h"
+#include "broker/io/server/connection_memory.h"
 #include "broker/io/server/quota_client.h"
 #include "broker/io/sys/log_sink.h"
+#include "proto/base/amount.h"
 #include "proto/base/check.h"
 #include "proto/base/memory.h"
 
@@ -54,7 +56,12 @@ static bool quota_is_abandoned(const struct connection *c)
 
 static bool quota_memory_is_short(const struct connections *s)
 {
-    return s->throttled_bytes > s->intake.limit / QUOTA_MEMORY_SHARE;
+    const struct memory_plan *plan = memory_account_plan(s->account);
+
+    return s->throttled_bytes >
+           amount_min(plan->requests,
+                      memory_seen_item_max(s->memory) / 2 / plan->shards) /
+               QUOTA_MEMORY_SHARE;
 }
 
 /* ---- limits ---- */
@@ -521,7 +528,7 @@ static void quota_advance_fetches(struct quota_client *q)
 
         STAILQ_REMOVE_HEAD(&waiting, link);
         if (is_open && quota_now_ms(q) >= q->fetch_due_ms) {
-            if (connection_claim_answer(&m->call, quota_fetch_budget(q, a->most)))
+            if (connection_reserve_output(&m->call, quota_fetch_budget(q, a->most)))
                 a->ready(a);
         } else if (is_open && quota_now_ms(q) < quota_deadline_ms(m)) {
             STAILQ_INSERT_TAIL(&q->fetches, m, link);

@@ -63,7 +63,7 @@ void connection_start_tls(struct connection *c)
         (enum tls_client_auth)door_number(c->door, CONFIG_CLIENT_AUTH);
     struct tls *tls = NULL;
 
-    c->is_beyond_budget = !memory_budget_admits_handshake(s->memory);
+    c->is_beyond_budget = memory_room(s->account, MEMORY_TLS) == 0;
     if (c->is_beyond_budget && !connection_may_be_broker(c)) {
         connection_abort(c, MEMORY_REFUSAL);
         return;

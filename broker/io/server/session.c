@@ -6,7 +6,7 @@
 #include "broker/core/metadata/image.h"
 #include "broker/core/settings/config.h"
 #include "broker/core/shard/metrics.h"
-#include "broker/io/server/overload.h"
+#include "broker/io/server/client_close.h"
 #include "broker/io/sys/log_sink.h"
 #include "proto/base/check.h"
 #include "proto/base/memory.h"
@@ -358,7 +358,7 @@ static void sessions_admit(struct connections *s)
 
         TAILQ_REMOVE(&all->queued, a, link);
         c->session->is_away = false;
-        if (!overload_end_queue_wait(c)) {
+        if (!client_end_queue_wait(c)) {
             end_exchange(c->session);
             login_fail(&c->session->login);
             a->refusal = REFUSAL_BUSY;

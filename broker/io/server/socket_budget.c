@@ -3,7 +3,7 @@
 
 #include "broker/io/net/listener.h"
 #include "broker/io/server/connection_inner.h"
-#include "broker/io/server/overload.h"
+#include "broker/io/server/connection_memory.h"
 #include "proto/base/amount.h"
 
 #include <asm/socket.h>
@@ -20,12 +20,18 @@ enum {
     SOCKET_SMALL = 16 * 1024,
 };
 
-size_t socket_budget_share(const struct connections *s)
+/* The output that may wait in a throttled socket. */
+static size_t socket_budget_share(const struct connections *s)
 {
-    if (s->memory == NULL)
-        return SIZE_MAX;
-    return amount_max(s->memory->plan.limit / 16 / amount_max(atomic_load(s->o.total), 1),
+    return amount_max(memory_account_plan(s->account)->limit / 16 /
+                          amount_max(atomic_load(s->o.total), 1),
                       SOCKET_SHARE_MIN);
+}
+
+size_t socket_budget_excess(const struct connections *s)
+{
+    return amount_minus(s->socket_unsent, memory_free(s->memory) / 4 /
+                                              memory_account_plan(s->account)->shards);
 }
 
 /* ---- measuring ---- */
@@ -46,7 +52,7 @@ static size_t socket_measure(struct connection *c, int64_t rounds)
 
     (void)getsockopt(c->fd, SOL_SOCKET, SO_MEMINFO, info, &size);
     unsent = info[SK_MEMINFO_WMEM_QUEUED];
-    connection_note_progress(c, amount_minus(c->socket_unsent, unsent));
+    connection_note_progress(c, &c->stall_ms, amount_minus(c->socket_unsent, unsent));
     c->unread_rounds =
         unsent <= socket_negligible_bytes(c->set) || unsent < c->socket_unsent
             ? 0
@@ -61,7 +67,7 @@ static size_t socket_measure(struct connection *c, int64_t rounds)
 /* The kernel holds input only for connections that are paused or wait for their turn. */
 void socket_budget_measure(struct connections *s, int64_t now_ms)
 {
-    const int64_t rounds = (now_ms - s->measured_ms) / OVERLOAD_SHED_MS;
+    const int64_t rounds = (now_ms - s->measured_ms) / MEMORY_CHECK_MS;
     struct connection *c;
     size_t bytes = 0, negligible;
 
@@ -75,7 +81,7 @@ void socket_budget_measure(struct connections *s, int64_t now_ms)
             (c->is_paused || c->queue != NULL || c->has_socket_input ||
              c->unread_rounds > 0 || c->socket_unsent > negligible))
             bytes += socket_measure(c, c->unread_rounds > 0 ? rounds : 1);
-    memory_budget_report(s->memory, s->o.shard, MEMORY_SOCKETS, bytes);
+    memory_charge(s->account, MEMORY_SOCKETS, &s->socket_bytes, bytes);
 }
 
 size_t socket_budget_waiting_bytes(const struct connection *c)
@@ -93,14 +99,15 @@ static bool socket_needs_throttle(struct connection *c)
 {
     struct connections *s = c->set;
 
-    if (c->peer >= 0 || !memory_budget_has_full_output(s->memory, s->socket_unsent) ||
+    if (c->peer >= 0 || c->socket_unsent + c->out.bytes <= SOCKET_SHARE_MIN ||
+        socket_budget_excess(s) == 0 ||
         c->socket_unsent + c->out.bytes <= socket_budget_share(s))
         return false;
     if (c->socket_unsent > SOCKET_SMALL) {
         s->socket_unsent = amount_minus(s->socket_unsent, c->socket_unsent);
         socket_measure(c, 0);
     }
-    return memory_budget_has_full_output(s->memory, s->socket_unsent);
+    return socket_budget_excess(s) > 0;
 }
 
 /* The socket is not writable while so many bytes wait in it. */
@@ -153,7 +160,7 @@ static bool socket_write_throttled(struct connection *c, size_t *written)
 bool socket_budget_write(struct connection *c, size_t *written)
 {
     if (c->has_lowered_mark)
-        socket_set_low_water_mark(c, listener_low_water_mark(c->set->memory));
+        socket_set_low_water_mark(c, listener_low_water_mark(c->set->account));
     c->has_lowered_mark = false;
     if (!(socket_needs_throttle(c) ? socket_write_throttled(c, written)
                                    : output_write(&c->out, c->fd, written)))

@@ -10,11 +10,11 @@
 
 enum { SOCKET_SHARE_MIN = 4096 };
 
-/* The output that may wait for one connection if all have as much: together a 16th of
- * memory.limit, but at least SOCKET_SHARE_MIN each. */
-size_t socket_budget_share(const struct connections *s);
+/* By how much the shard's output in sockets exceeds its part: a quarter of what is free.
+ */
+size_t socket_budget_excess(const struct connections *s);
 
-/* Reports the shard's buffers, at most once in OVERLOAD_SHED_MS. Needs a budget. */
+/* Charges the shard's buffers, at most once in MEMORY_CHECK_MS. */
 void socket_budget_measure(struct connections *s, int64_t now_ms);
 
 /* As output_write. If output remains, the socket becomes writable when more may follow.

@@ -2,6 +2,7 @@
 #include "broker/io/server/turns.h"
 
 #include "broker/io/server/connection_inner.h"
+#include "broker/io/server/connection_memory.h"
 #include "proto/base/check.h"
 
 void turns_init(struct turns *t)

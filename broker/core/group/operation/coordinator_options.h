@@ -13,7 +13,7 @@
 struct config;
 struct disk;
 struct image;
-struct memory_budget;
+struct memory_account;
 struct metrics;
 struct node;
 struct offset_query;
@@ -25,7 +25,7 @@ struct coordinator_options {
     const struct image *image;
     const struct config *config;
     struct metrics *metrics;
-    const struct memory_budget *memory; /* or NULL */
+    struct memory_account *memory; /* or NULL */
     struct store *store;
     struct disk *disk;
     struct prng random; /* for member ids */

@@ -3,7 +3,7 @@
 
 #include "broker/core/metadata/image.h"
 #include "broker/core/settings/config.h"
-#include "broker/core/shard/memory_budget.h"
+#include "broker/core/shard/memory_account.h"
 
 void operation_begin(struct coordinator *c, const char *group, struct request *r,
                      bool alone, const char *member_id, operation_step *start)
@@ -40,7 +40,8 @@ bool operation_admit(struct operation *op, uint64_t bytes, enum machine_growth g
         operation_refuse(op, st == STATUS_AGAIN ? STATUS_COORDINATOR_LOADING : st, "%s",
                          why);
     else if (growth != GROWTH_NONE &&
-             !memory_budget_admits_groups(c->o.memory, bytes, growth == GROWTH_STORED))
+             memory_room(c->o.memory, growth == GROWTH_STORED ? MEMORY_GROUPS
+                                                              : MEMORY_MEMBERS) <= bytes)
         operation_refuse(op, STATUS_COORDINATOR_LOADING,
                          "groups cannot grow: " MEMORY_REFUSAL);
     else

@@ -53,10 +53,12 @@ static void open_front(void)
                                               .metrics = &pair->metrics,
                                               .config = &pair->config,
                                               .total = &pair->total,
+                                              .budget = &pair->budget,
                                               .secret = &pair->their_secret,
                                               .cluster_id = {{7}},
                                               .node_id = LISTENER};
 
+    budget_open(&pair->budget, memory_plan_make(UINT64_C(16) << 30, 1, 0), &pair->total);
     connections_init(&pair->set, &front);
 }
 
@@ -159,6 +161,7 @@ void pair_end(void)
     listener_free(pair->listener);
     connections_drop(&pair->set);
     connections_release(&pair->set);
+    budget_close(&pair->budget);
     fake_node_free(pair->node);
     config_release(&pair->config);
     event_base_free(pair->base);

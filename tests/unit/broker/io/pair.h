@@ -36,6 +36,7 @@ struct pair {
     /* The listener. */
     struct secret their_secret;
     struct node *node;
+    struct budget budget;
     struct connections set;
     struct listener *listener;
     unsigned accepted;

@@ -38,7 +38,23 @@ int scene_connect_pair(struct scene *t, const int pair[2])
     return before;
 }
 
+size_t scene_memory(struct scene *t)
+{
+    return memory_used(t->set.account, MEMORY_REQUESTS);
+}
+
+bool scene_lacks_memory(struct scene *t)
+{
+    return memory_oldest_wait_ms(t->set.account) < INT64_MAX;
+}
+
 struct scene *scene_start(const char *buffer_bytes, const char *memory)
+{
+    return scene_start_limited(buffer_bytes, memory, UINT64_C(16) << 30, 1);
+}
+
+struct scene *scene_start_limited(const char *buffer_bytes, const char *memory,
+                                  uint64_t limit, unsigned shards)
 {
     struct scene *t = calloc(1, sizeof *t);
     struct connections_options o;
@@ -56,12 +72,17 @@ struct scene *scene_start(const char *buffer_bytes, const char *memory)
                           CONFIG_FROM_FLAG, why));
     ck_assert(!config_set(&t->config, bytes_of("memory.requests"), memory,
                           CONFIG_FROM_FLAG, why));
+    t->budget = (struct budget){
+        .memory = memory_account_new(budget_fit(&t->config, shards, limit), NULL),
+        .sockets = &t->total,
+        .statm_fd = -1};
     o = (struct connections_options){.base = t->base,
                                      .node = t->node,
                                      .metrics = &t->metrics,
                                      .config = &t->config,
                                      .total = &t->total,
                                      .quotas = t->quotas,
+                                     .budget = &t->budget,
                                      .secret = &t->secret,
                                      .cluster_id = {{7}},
                                      .node_id = SCENE_NODE};
@@ -137,9 +158,11 @@ void scene_stop(struct scene *t)
     }
     ck_assert(connections_are_drained(&t->set));
     connections_run(&t->set, t->now);
-    ck_assert_uint_eq(intake_used(&t->set.intake), 0);
+    ck_assert_uint_eq(scene_memory(t), 0);
     ck_assert_uint_eq(atomic_load(&t->total), 0);
+    ck_assert_uint_eq(memory_used(t->set.account, MEMORY_CONNECTIONS), 0);
     connections_release(&t->set);
+    budget_close(&t->budget);
     logins_free(t->set.o.logins);
     quotas_free(t->quotas);
     fake_node_free(t->node);

@@ -16,6 +16,7 @@ struct scene {
     struct metrics metrics;
     struct secret secret; /* of the cluster; none at first */
     atomic_uint total;
+    struct budget budget;
     struct connections set;
     struct node *node;
     struct quotas *quotas;
@@ -29,6 +30,12 @@ struct scene {
 enum { SCENE_NODE = 2 };
 
 struct scene *scene_start(const char *buffer_bytes, const char *memory);
+/* The same with a memory.limit, as the first of so many shards. */
+struct scene *scene_start_limited(const char *buffer_bytes, const char *memory,
+                                  uint64_t limit, unsigned shards);
+/* Bytes of all requests and responses. */
+size_t scene_memory(struct scene *t);
+bool scene_lacks_memory(struct scene *t);
 /* From now on everybody has to log in. `settings` as in a file. */
 void scene_want_login(struct scene *t, const char *settings);
 /* Somebody else calls. Returns the socket of the peer before, the caller's from now on.

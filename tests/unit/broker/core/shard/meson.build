@@ -1,8 +1,6 @@
 foreach name, how : {
   'addresses': fake_storage,
-  'intake': pure,
   'levels': fake_storage,
-  'memory_budget': fake_storage,
   'problems': pure,
   'room': pure,
   'slices': fake_storage,

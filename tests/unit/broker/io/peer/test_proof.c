@@ -287,14 +287,14 @@ START_TEST(brokers_are_heard_when_memory_is_short)
     for (unsigned i = 0; i < 100 && scene_send(t, w.data, w.len); i++)
         ;
     w.len = 0;
-    ck_assert(intake_is_short(&t->set.intake));
+    ck_assert(scene_lacks_memory(t));
     client = scene_connect(t);
     a = meet(proof);
     prove(&a, &t->secret);
     for (uint32_t i = 3; i < 1000; i++)
         say_vote(i);
     send_all();
-    ck_assert(intake_is_short(&t->set.intake));
+    ck_assert(scene_lacks_memory(t));
     ck_assert_uint_eq(scene_heard(t).answers, 999);
     close(client);
 }

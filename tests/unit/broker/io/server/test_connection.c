@@ -74,7 +74,7 @@ START_TEST(bytes_may_come_one_by_one)
     for (size_t i = 0; i < w.len; i++) {
         ck_assert(scene_send(t, w.data + i, 1));
         if (i + 1 < w.len)
-            ck_assert_uint_le(intake_used(&t->set.intake), 1024);
+            ck_assert_uint_le(scene_memory(t), 1024);
     }
     ck_assert_uint_eq(fake_node(t->node)->kept_count, 1);
     writer_release(&w);
@@ -154,13 +154,13 @@ START_TEST(a_backlog_may_begin_while_a_producer_waits_for_memory)
     for (uint32_t i = 2; i < 20; i++)
         say_produce(&w, i, 600000);
     ck_assert(!scene_send(t, w.data, w.len));
-    ck_assert_int_eq(c->claim.state, CLAIM_WAITS);
+    ck_assert(memory_is_waiting(&c->input_wait));
     ck_assert_uint_ge(c->calls, 2);
     kept = c->calls;
     connections_set_backlog(&t->set, true);
     fake_node_let_go(t->node, 1);
     scene_settle(t);
-    ck_assert(c->is_paused && c->claim.state == CLAIM_GIVEN);
+    ck_assert(c->is_paused && !memory_is_waiting(&c->input_wait));
     connections_set_backlog(&t->set, false);
     scene_settle(t);
     scene_send(t, t->rest.data, t->rest.len);
@@ -472,7 +472,7 @@ START_TEST(slow_reader_is_not_read_from)
         asked++;
     }
     ck_assert_uint_lt(asked, 100000);
-    ck_assert_uint_lt(intake_used(&t->set.intake), 256 * 1024 + 2 * CHUNK_LARGE + 50000);
+    ck_assert_uint_lt(scene_memory(t), 256 * 1024 + 2 * CHUNK_LARGE + 50000);
     scene_read(t);
     h = scene_heard(t);
     ck_assert_uint_ge(h.answers + 1, asked);
@@ -525,7 +525,7 @@ START_TEST(what_is_kept_alive_counts)
         scene_read(t);
     }
     ck_assert_uint_eq(fake_node(t->node)->kept_count, 40);
-    ck_assert_uint_ge(intake_used(&t->set.intake), 20 * CHUNK_SMALL);
+    ck_assert_uint_ge(scene_memory(t), 20 * CHUNK_SMALL);
     writer_release(&w);
     scene_stop(t);
 }
@@ -545,10 +545,10 @@ START_TEST(budget_of_the_shard_holds)
     for (unsigned i = 0; i < 100 && scene_send(t, w.data, w.len); i++)
         ;
     ck_assert_uint_lt(fake_node(t->node)->kept_count, 14);
-    ck_assert(intake_is_short(&t->set.intake));
+    ck_assert(scene_lacks_memory(t));
     fake_node_let_go(t->node, SIZE_MAX);
     scene_settle(t);
-    ck_assert(!intake_is_short(&t->set.intake));
+    ck_assert(!scene_lacks_memory(t));
     asked = fake_node(t->node)->asked;
     ck_assert(scene_send(t, t->rest.data, t->rest.len));
     ck_assert_uint_gt(fake_node(t->node)->asked, asked);
@@ -573,7 +573,7 @@ START_TEST(peer_that_left_answers_unread_is_let_go)
     close(t->peer);
     scene_settle(t);
     ck_assert_uint_eq(atomic_load(&t->total), 0);
-    ck_assert_uint_eq(intake_used(&t->set.intake), 0);
+    ck_assert_uint_eq(scene_memory(t), 0);
     scene_connect(t);
     writer_release(&w);
     scene_stop(t);
@@ -677,7 +677,7 @@ START_TEST(idle_connection_holds_no_buffer)
     say_hello(&w);
     ck_assert(scene_send(t, w.data, w.len));
     scene_read(t);
-    ck_assert_uint_eq(intake_used(&t->set.intake), 0);
+    ck_assert_uint_eq(scene_memory(t), 0);
     ck_assert_uint_le(sizeof(struct connection), 1024);
     writer_release(&w);
     scene_stop(t);

@@ -257,7 +257,7 @@ START_TEST(half_a_handshake_is_cheap_and_short)
     const struct bytes hello = tls_output(tls);
 
     ck_assert(scene_send(t, hello.data, hello.len - 1));
-    ck_assert_uint_le(intake_used(&t->set.intake), 2 * hello.len);
+    ck_assert_uint_le(scene_memory(t), 2 * hello.len);
     ck_assert_ptr_null(TAILQ_FIRST(&t->set.all)->out.secure);
     scene_pass(t, CONNECTION_GREETING_MS - 1);
     ck_assert(!t->closed);

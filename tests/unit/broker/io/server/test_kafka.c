@@ -240,7 +240,7 @@ START_TEST(requests_in_waiting_stop_reading)
     send_all();
     ck_assert_uint_eq(fake_node(t->node)->asked, 1);
     ck_assert_uint_le(t->set.calls, 1024);
-    ck_assert_uint_le(intake_used(&t->set.intake), 2 << 20);
+    ck_assert_uint_le(scene_memory(t), 2 << 20);
     fake_node_let_go(t->node, 1);
     scene_settle(t);
     ck_assert_uint_eq(fake_node(t->node)->asked, ALL);
@@ -259,7 +259,7 @@ START_TEST(large_requests_do_not_wait_in_memory)
     for (uint32_t i = 0; i < LARGE; i++)
         say_kafka_records(3 + i, BYTES);
     ck_assert(!scene_send(t, w.data, w.len));
-    ck_assert_uint_le(intake_used(&t->set.intake), SEAT_SMALL);
+    ck_assert_uint_le(scene_memory(t), MEMORY_SMALL_BYTES);
     fake_node_let_go(t->node, 1);
     for (int i = 0; i < LARGE && (rest = t->rest).len > 0; i++) {
         scene_send(t, rest.data, rest.len);
@@ -284,7 +284,7 @@ START_TEST(who_is_gone_holds_nothing)
     scene_pass(t, CONNECTION_CLOSING_MS); /* and too late */
     ck_assert_uint_eq(fake_node(t->node)->asked, 2);
     ck_assert_uint_eq(t->set.calls, 0);
-    ck_assert_uint_eq(intake_used(&t->set.intake), 0);
+    ck_assert_uint_eq(scene_memory(t), 0);
 }
 END_TEST
 
@@ -377,7 +377,7 @@ START_TEST(parked_requests_cost_little)
     send_all();
     ck_assert_uint_eq(fake_node(t->node)->kept_count, 1);
     ck_assert(t->set.spare == NULL || buf_is_unique(t->set.spare));
-    ck_assert_uint_le(intake_used(&t->set.intake), 8192);
+    ck_assert_uint_le(scene_memory(t), 8192);
 }
 END_TEST
 

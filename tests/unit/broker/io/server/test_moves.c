@@ -116,7 +116,7 @@ static void begin(void)
 {
     struct connections_options o;
 
-    t = scene_start("1MiB", "16MiB");
+    t = scene_start_limited("1MiB", "16MiB", UINT64_C(16) << 30, 2);
     w = writer_growing();
     is_full_there = false;
     memset(&metrics_there, 0, sizeof metrics_there);
@@ -135,7 +135,7 @@ static void end(void)
     fake_node_let_go(t->node, SIZE_MAX);
     connections_drop(&there);
     ck_assert(connections_are_drained(&there));
-    ck_assert_uint_eq(intake_used(&there.intake), 0);
+    ck_assert_uint_eq(memory_held(there.memory, MEMORY_INPUT), 0);
     connections_release(&there);
     writer_release(&w);
     scene_stop(t);

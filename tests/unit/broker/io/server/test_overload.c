@@ -2,7 +2,7 @@
  *
  * Clients that do not read, and socket buffers that exhaust the memory budget. */
 #include "broker/io/server/connection_inner.h"
-#include "broker/io/server/overload.h"
+#include "broker/io/server/connection_memory.h"
 #include "broker/io/server/socket_budget.h"
 #include "tests/support/suite.h"
 #include "tests/unit/broker/io/fake_node.h"
@@ -62,7 +62,7 @@ static struct allowance claim_fetch(struct connection *c, size_t others)
     struct seat readers = {0};
 
     intake_hold_output(&c->set->intake, &readers, others);
-    connection_claim_answer(&call, allowance.least);
+    connection_reserve_output(&call, allowance.least);
     intake_drop(&c->set->intake, &call.claim);
     intake_hold_output(&c->set->intake, &readers, 0);
     return allowance;
@@ -99,11 +99,11 @@ START_TEST(a_reader_is_behind_only_while_its_socket_is_full)
     connection_touch(c);
     scene_settle(t);
     intake_hold_output(&t->set.intake, &readers, quarter);
-    ck_assert(!connection_claim_answer(&call, allowance.least));
-    scene_pass(t, OVERLOAD_SHED_MS);
+    ck_assert(!connection_reserve_output(&call, allowance.least));
+    scene_pass(t, MEMORY_CHECK_MS);
     ck_assert_int_eq(call.claim.state, CLAIM_WAITS);
     scene_read(t);
-    scene_pass(t, OVERLOAD_SHED_MS);
+    scene_pass(t, MEMORY_CHECK_MS);
     ck_assert_int_eq(call.claim.state, CLAIM_GIVEN);
     intake_drop(&t->set.intake, &call.claim);
     intake_hold_output(&t->set.intake, &readers, 0);
@@ -239,11 +239,11 @@ START_TEST(mqtt_deliveries_above_a_quarter_close_clients_that_do_not_read)
     say_hello(&w);
     say_fetch(&w, 2, 1 << 19);
     ck_assert(scene_send(t, w.data, w.len));
-    scene_pass(t, OVERLOAD_SLOW_READER_MS);
-    scene_pass(t, OVERLOAD_SLOW_READER_MS);
+    scene_pass(t, MEMORY_STALL_MS);
+    scene_pass(t, MEMORY_STALL_MS);
     ck_assert_uint_eq(atomic_load(&t->total), 1);
     fake_node(t->node)->delivery_bytes++;
-    scene_pass(t, OVERLOAD_SHED_MS);
+    scene_pass(t, MEMORY_CHECK_MS);
     ck_assert_uint_eq(atomic_load(&t->total), 0);
     writer_release(&w);
     scene_stop(t);
@@ -329,7 +329,7 @@ START_TEST(socket_buffers_above_a_quarter_throttle_writes_to_clients)
     uint8_t piece[65536];
 
     attach_budget(t, &budget, 128 << 20, 2);
-    scene_pass(t, OVERLOAD_SHED_MS);
+    scene_pass(t, MEMORY_CHECK_MS);
     t->set.socket_unsent = cases[_i].unsent;
     atomic_store(&t->total, cases[_i].connections);
     c->peer = cases[_i].peer;
@@ -388,9 +388,9 @@ START_TEST(a_pause_is_forgotten_after_its_output_has_become_negligible)
 
     attach_budget(t, &budget, 128 << 20, 2);
     c->socket_unsent = SOCKET_SHARE_MIN;
-    c->unread_rounds = OVERLOAD_SLOW_READER_MS / OVERLOAD_SHED_MS;
+    c->unread_rounds = MEMORY_STALL_MS / MEMORY_CHECK_MS;
     fake_node(t->node)->delivery_bytes = 32 << 20;
-    scene_pass(t, OVERLOAD_SHED_MS);
+    scene_pass(t, MEMORY_CHECK_MS);
     ck_assert_uint_eq(atomic_load(&t->total), 1);
     scene_stop(t);
     budget_close(&budget);
@@ -408,12 +408,12 @@ START_TEST(much_output_limits_each_connection_to_its_share)
     atomic_store(&t->total, 256);
     fake_node(t->node)->delivery_bytes = 64 << 20;
     output_bytes(&c->out, share, sizeof share - 1);
-    ck_assert(overload_admits_output(c));
+    ck_assert(connection_admits_output(c));
     output_bytes(&c->out, share, 1);
     fake_node(t->node)->delivery_bytes = (2 << 20) - sizeof share;
-    ck_assert(overload_admits_output(c));
+    ck_assert(connection_admits_output(c));
     fake_node(t->node)->delivery_bytes++;
-    ck_assert(!overload_admits_output(c));
+    ck_assert(!connection_admits_output(c));
     atomic_store(&t->total, 1);
     scene_stop(t);
     budget_close(&budget);
@@ -437,11 +437,11 @@ START_TEST(output_that_keeps_new_clients_out_closes_those_that_do_not_read)
     memory_budget_report(&budget.memory, 0, MEMORY_COMPACTION,
                          cases[_i].compaction_mib << 20);
     intake_hold_output(&t->set.intake, &readers, (16 << 20) - c->out.bytes);
-    scene_pass(t, OVERLOAD_SLOW_READER_MS);
-    scene_pass(t, OVERLOAD_SLOW_READER_MS);
+    scene_pass(t, MEMORY_STALL_MS);
+    scene_pass(t, MEMORY_STALL_MS);
     ck_assert_uint_eq(atomic_load(&t->total), 1);
     intake_hold_output(&t->set.intake, &readers, readers.output + 1);
-    scene_pass(t, OVERLOAD_SHED_MS);
+    scene_pass(t, MEMORY_CHECK_MS);
     ck_assert_uint_eq(atomic_load(&t->total), cases[_i].connections);
     intake_hold_output(&t->set.intake, &readers, 0);
     scene_stop(t);

@@ -228,7 +228,8 @@ START_TEST(waiting_requests_hold_a_bounded_part_of_memory)
     greet();
     produce(2, 40, 0);
     ck_assert(produced() == 1 && quotas_hold(newest()));
-    ck_assert_uint_le(t->set.throttled_bytes, t->set.intake.limit / QUOTA_MEMORY_SHARE);
+    ck_assert_uint_le(t->set.throttled_bytes,
+                      memory_account_plan(t->set.account)->requests / QUOTA_MEMORY_SHARE);
     pass(13000);
     ck_assert(quotas_hold(newest()));
     pass(1000);

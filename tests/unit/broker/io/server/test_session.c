@@ -4,7 +4,7 @@
  * and nobody else is served at all. */
 #include "broker/core/metadata/image_topic.h"
 #include "proto/base/prng.h"
-#include "broker/io/server/overload.h"
+#include "broker/io/server/client_close.h"
 #include "broker/io/server/session.h"
 #include "proto/auth/bearer.h"
 #include "proto/kafka/messages.h"
@@ -425,7 +425,7 @@ START_TEST(a_queued_login_is_dropped_when_its_client_has_gone)
     ck_assert(!TAILQ_EMPTY(&t->set.sessions->queued));
     if (has_gone)
         ck_assert_int_eq(shutdown(t->peer, SHUT_WR), 0);
-    scene_pass(t, OVERLOAD_HALF_CLOSED_MS);
+    scene_pass(t, CLIENT_HALF_CLOSED_MS);
     t->set.sessions->checking = 0;
     hear();
     ck_assert_int_eq(t->closed, has_gone);

@@ -126,13 +126,13 @@ START_TEST(defaults_fit_the_memory)
     ck_assert_int_eq(config_number(&c, CONFIG_HTTP_BODY_BYTES), 8 * mib);
     budget_fit(&c, 1, 128 * (uint64_t)mib);
     ck_assert_int_eq(config_number(&c, CONFIG_MEMORY_LIMIT), 128 * mib);
-    ck_assert_int_eq(config_number(&c, CONFIG_MEMORY_REQUESTS), 60 * mib);
+    ck_assert_int_eq(config_number(&c, CONFIG_MEMORY_REQUESTS), 256 * mib);
     ck_assert_int_eq(config_number(&c, CONFIG_COMPACT_BYTES), 10 * mib);
     ck_assert_int_eq(config_number(&c, CONFIG_HOT_BYTES), 5 * mib);
-    ck_assert_int_eq(config_number(&c, CONFIG_HTTP_BODY_BYTES), 4 * mib);
+    ck_assert_int_eq(config_number(&c, CONFIG_HTTP_BODY_BYTES), 8 * mib);
     ck_assert(!config_parse(&c, bytes_of("memory.requests=512MiB\nframe.bytes.max=50MiB"),
                             CONFIG_FROM_FILE, why));
-    ck_assert_uint_eq(budget_fit(&c, 1, 128 * (uint64_t)mib).request_max, 50 << 20);
+    ck_assert_uint_eq(budget_fit(&c, 1, 128 * (uint64_t)mib).configured_item, 50 << 20);
     ck_assert_int_eq(config_number(&c, CONFIG_MEMORY_REQUESTS), 512 * mib);
     config_release(&c);
 }
