@@ -348,7 +348,7 @@ static struct memory_queue *memory_queue_of(struct memory_account *a,
     return &a->queues[w->hold->kind][w->lane];
 }
 
-static bool memory_grant_now(struct memory_shard *s, struct memory_wait *w)
+bool memory_reserve_now(struct memory_shard *s, struct memory_wait *w)
 {
     struct memory_hold *h = w->hold;
     struct memory_account *a;
@@ -384,12 +384,12 @@ static bool memory_grant_now(struct memory_shard *s, struct memory_wait *w)
 
 bool memory_try_reserve(struct memory_shard *s, struct memory_hold *h, size_t bytes)
 {
-    return memory_grant_now(s, &(struct memory_wait){.hold = h, .least = bytes});
+    return memory_reserve_now(s, &(struct memory_wait){.hold = h, .least = bytes});
 }
 
 bool memory_reserve(struct memory_shard *s, struct memory_wait *w, int64_t now_ms)
 {
-    if (memory_grant_now(s, w))
+    if (memory_reserve_now(s, w))
         return true;
     struct memory_account *a = s->account;
 

@@ -129,6 +129,8 @@ size_t memory_seen_item_max(const struct memory_shard *s);
 /* True: granted. False: `ready` runs once in a later memory_run, unless it is cancelled.
  * `least` is above 0, and `w` does not wait yet. */
 bool memory_reserve(struct memory_shard *s, struct memory_wait *w, int64_t now_ms);
+/* The same, but false leaves it at that. */
+bool memory_reserve_now(struct memory_shard *s, struct memory_wait *w);
 /* Adds `bytes` to the hold if that needs no wait. */
 bool memory_try_reserve(struct memory_shard *s, struct memory_hold *h, size_t bytes);
 void memory_cancel(struct memory_wait *w); /* whether it waits or not */

@@ -456,8 +456,7 @@ void connection_settle(struct connection *c)
     idle = (c->calls == 0 || c->mute) && c->out.bytes == 0;
     if (c->state == CONNECTION_CLOSING && idle) {
         start_to_linger(c);
-    } else if (connection_reads(c) &&
-               (connection_is_full(c) || memory_is_waiting(&c->input_wait))) {
+    } else if (connection_reads(c) && (connection_is_full(c) || c->input_wait != NULL)) {
         connection_pause(c);
     } else if (c->is_paused && connection_reads(c) && has_room_again(c)) {
         connection_resume(c);

@@ -153,7 +153,7 @@ struct connection {
     /* connection_memory.h */
     unsigned waiting_calls;
     struct memory_hold input, output, unqueued;
-    struct memory_wait input_wait;
+    struct input_wait *input_wait; /* or NULL */
     size_t input_reserved, output_reserved;
 
     unsigned calls;     /* at the node, or answered and waiting for those before them */

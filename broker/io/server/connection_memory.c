@@ -106,18 +106,25 @@ bool connection_admits_output(struct connection *c)
 
 /* ---- input ---- */
 
-static void connection_take_input_grant(struct connection *c)
+/* Allocated only for a wait, so that idle connections stay small. */
+struct input_wait {
+    struct memory_wait wait;
+    struct connection *connection;
+};
+
+static void connection_take_input_grant(struct connection *c, struct memory_wait w)
 {
-    c->input_reserved = c->input_wait.bytes;
-    c->reserves_whole = c->input_reserved > 0 && c->input_wait.least == c->in_whole;
+    connection_return_input(c);
+    c->input_reserved = w.bytes;
+    c->reserves_whole = w.bytes > 0 && w.least == c->in_whole;
 }
 
 /* After an expired wait it asks again, if its request is still below the maximum. */
 static void connection_on_input_ready(struct memory_wait *w)
 {
-    struct connection *c = container_of(w, struct connection, input_wait);
+    struct connection *c = container_of(w, struct input_wait, wait)->connection;
 
-    connection_take_input_grant(c);
+    connection_take_input_grant(c, *w);
     if (connection_is_full(c))
         connection_return_input(c);
     else if (c->is_paused)
@@ -126,33 +133,44 @@ static void connection_on_input_ready(struct memory_wait *w)
     connection_touch(c);
 }
 
+static void connection_ask_for_input(struct connection *c, size_t have, size_t rest)
+{
+    struct connections *s = c->set;
+    struct memory_wait w = {.hold = &c->input,
+                            .least = CONNECTION_PEEK_BYTES,
+                            .most = amount_max(rest, c->chunk_bytes),
+                            .ready = connection_on_input_ready};
+
+    if (rest > 0 && have > memory_share(s->memory, MEMORY_INPUT))
+        w.least = w.most = c->in_whole;
+    if (memory_reserve_now(s->memory, &w)) {
+        connection_take_input_grant(c, w);
+        return;
+    }
+    c->input_wait = must_alloc(sizeof *c->input_wait);
+    *c->input_wait = (struct input_wait){w, c};
+    if (memory_reserve(s->memory, &c->input_wait->wait, s->now.mono_ms))
+        connection_take_input_grant(c, c->input_wait->wait);
+}
+
 size_t connection_reserve_input(struct connection *c)
 {
     const size_t have = c->in_end - c->in_begin, rest = amount_minus(c->in_whole, have);
-    struct memory_wait *w = &c->input_wait;
 
     if (connection_never_waits(c))
         return c->state == CONNECTION_NEW ? CONNECTION_PEEK_BYTES : SIZE_MAX;
-    if (memory_is_waiting(w))
-        return 0;
-    if (c->input_reserved == 0) {
-        const bool is_whole =
-            rest > 0 && have > memory_share(c->set->memory, MEMORY_INPUT);
-
-        w->hold = &c->input;
-        w->least = is_whole ? c->in_whole : CONNECTION_PEEK_BYTES;
-        w->most = is_whole ? c->in_whole : amount_max(rest, c->chunk_bytes);
-        w->ready = connection_on_input_ready;
-        if (!memory_reserve(c->set->memory, w, c->set->now.mono_ms))
-            return 0;
-        connection_take_input_grant(c);
-    }
+    if (c->input_wait == NULL && c->input_reserved == 0)
+        connection_ask_for_input(c, have, rest);
     return c->reserves_whole ? rest : c->input_reserved;
 }
 
 void connection_return_input(struct connection *c)
 {
-    memory_cancel(&c->input_wait);
+    if (c->input_wait != NULL) {
+        memory_cancel(&c->input_wait->wait);
+        free(c->input_wait);
+        c->input_wait = NULL;
+    }
     c->input_reserved = 0;
     c->reserves_whole = false;
 }
@@ -327,7 +345,7 @@ static void connections_close_newest_senders(struct connections *s)
 
     for (; c != NULL && excess > 0; c = previous) {
         previous = TAILQ_PREV(c, connection_list, all_link);
-        if (c->has_socket_input && c->calls == 0 && memory_is_waiting(&c->input_wait) &&
+        if (c->has_socket_input && c->calls == 0 && c->input_wait != NULL &&
             (memory_is_exhausted(s->account) || connection_will_retry(c))) {
             excess = amount_minus(excess, c->unqueued.bytes + MEMORY_SMALL_BYTES);
             connection_abort(c, MEMORY_REFUSAL);

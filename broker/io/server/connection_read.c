@@ -233,7 +233,7 @@ static void leave(struct connection *c)
     /* Whole messages that we leave lying are not the peer's fault. */
     if (c->frame_ms == 0 && !is_full)
         c->frame_ms = c->input_ms = c->set->now.mono_ms;
-    if (memory_is_waiting(&c->input_wait) || (is_full && n <= c->in->capacity / 2) ||
+    if (c->input_wait != NULL || (is_full && n <= c->in->capacity / 2) ||
         (n <= CONNECTION_PEEK_BYTES && c->in->capacity >= CHUNK_SMALL))
         connection_shrink(c);
 }

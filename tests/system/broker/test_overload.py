@@ -78,8 +78,9 @@ class OverloadScene(SystemTest):
         self.probe = self.enterContext(Swarm(self.protocol, 1, probe))
 
     def loads(self):
-        most = self.node.metrics()["leat_memory_request_max_bytes"]
-        largest = {leat_swarm.Http: min(8 * MIB, most // 4),
+        # The maximum falls a little with each connection.
+        most = self.node.metrics()["leat_memory_request_max_bytes"] - MIB
+        largest = {leat_swarm.Http: 8 * MIB,
                    leat_swarm.Mqtt: MIB}.get(type(self.protocol), min(100 * MIB, most))
         # Five requests of each producer are 20 s of the disk's time. In "all", the connections
         # come last, since the broker refuses new clients after them.
@@ -175,6 +176,8 @@ class OverloadScene(SystemTest):
             with self.loaded(load) as swarms:
                 if readers := sum(counts.asked for _, counts in swarms):
                     self.watch(lambda: self.metric(output) > before, "deliveries to the readers")
+                if name == "largest":
+                    self.watch_count(lambda: swarms[0][1].stored, 2, "the largest requests")
             self.await_recovery()
             print(f"{name}: memory={self.used / MIB:.0f} sockets={self.sockets / MIB:.0f}",
                   f"readers={readers} {output}={self.metric(output) - before:.0f}", flush=True)
@@ -190,7 +193,7 @@ class OverloadScene(SystemTest):
 class Overload(OverloadScene):
     def test_three_brokers(self):
         """HTTP is relayed to the leaders, so each broker leads and follows under load."""
-        self.check(256, 1, "http", "plain", brokers=3)
+        self.check(128, 1, "http", "plain", brokers=3)
 
 
 Overload.add_cases(MATRIX if os.environ.get("LEAT_TEST_MATRIX") else PAIRWISE)

@@ -23,7 +23,7 @@ foreach name : [
   'server/test_encrypted',
   'server/test_kafka',
   'server/test_moves',
-  'server/test_overload',
+  'server/test_connection_memory',
   'server/test_quotas',
   'server/test_session',
   'sys/test_large',

@@ -1,6 +1,7 @@
 foreach name, how : {
   'addresses': fake_storage,
   'levels': fake_storage,
+  'memory_account': pure,
   'problems': pure,
   'room': pure,
   'slices': fake_storage,

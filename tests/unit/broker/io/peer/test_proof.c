@@ -282,10 +282,11 @@ START_TEST(brokers_are_heard_when_memory_is_short)
     int client;
 
     say_hello(&w);
-    send_all();
     say_produce(&w, 2, 100000);
-    for (unsigned i = 0; i < 100 && scene_send(t, w.data, w.len); i++)
-        ;
+    for (unsigned i = 0; i < 100 && !scene_lacks_memory(t); i++) {
+        scene_connect(t);
+        scene_send(t, w.data, w.len);
+    }
     w.len = 0;
     ck_assert(scene_lacks_memory(t));
     client = scene_connect(t);

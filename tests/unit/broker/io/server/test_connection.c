@@ -141,32 +141,35 @@ START_TEST(a_backlog_may_begin_while_a_producer_waits_for_memory)
     struct scene *t = scene_start("32MiB", "8MiB");
     struct writer w = writer_growing();
     struct connection *c;
+    struct memory_hold others = {0};
     size_t kept;
-    int other;
 
+    c = TAILQ_FIRST(&t->set.all);
     say_hello(&w);
-    say_produce(&w, 2, 5 << 20);
-    ck_assert(scene_send(t, w.data, w.len));
-    other = scene_connect(t);
-    c = TAILQ_LAST(&t->set.all, connection_list);
-    w.len = 0;
-    say_hello(&w);
-    for (uint32_t i = 2; i < 20; i++)
+    for (uint32_t i = 2; i < 4; i++)
         say_produce(&w, i, 600000);
+    ck_assert(scene_send(t, w.data, w.len));
+    /* Another client's wait is first in the queue. */
+    struct memory_wait first = {.hold = &others, .least = 1 << 20};
+
+    memory_hold_set(t->set.memory, &others, 2 << 20);
+    ck_assert(!memory_reserve(t->set.memory, &first, t->now.mono_ms));
+    w.len = 0;
+    say_produce(&w, 4, 600000);
     ck_assert(!scene_send(t, w.data, w.len));
-    ck_assert(memory_is_waiting(&c->input_wait));
+    ck_assert(c->input_wait != NULL);
     ck_assert_uint_ge(c->calls, 2);
     kept = c->calls;
     connections_set_backlog(&t->set, true);
-    fake_node_let_go(t->node, 1);
+    memory_cancel(&first);
+    memory_hold_set(t->set.memory, &others, 0);
     scene_settle(t);
-    ck_assert(c->is_paused && !memory_is_waiting(&c->input_wait));
+    ck_assert(c->is_paused && c->input_wait == NULL);
     connections_set_backlog(&t->set, false);
     scene_settle(t);
     scene_send(t, t->rest.data, t->rest.len);
     ck_assert_uint_gt(c->calls, kept);
     writer_release(&w);
-    close(other);
     scene_stop(t);
 }
 END_TEST
@@ -545,11 +548,10 @@ START_TEST(budget_of_the_shard_holds)
     for (unsigned i = 0; i < 100 && scene_send(t, w.data, w.len); i++)
         ;
     ck_assert_uint_lt(fake_node(t->node)->kept_count, 14);
-    ck_assert(scene_lacks_memory(t));
+    ck_assert(TAILQ_FIRST(&t->set.all)->is_paused);
+    asked = fake_node(t->node)->asked;
     fake_node_let_go(t->node, SIZE_MAX);
     scene_settle(t);
-    ck_assert(!scene_lacks_memory(t));
-    asked = fake_node(t->node)->asked;
     ck_assert(scene_send(t, t->rest.data, t->rest.len));
     ck_assert_uint_gt(fake_node(t->node)->asked, asked);
     writer_release(&w);

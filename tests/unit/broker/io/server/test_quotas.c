@@ -295,7 +295,7 @@ static bool fetch_begin(struct fetching *f, int32_t wait_ms)
     struct request *r = &call->request;
 
     *f = (struct fetching){
-        .allowance = {.request = r, .least = 1 << 20, .most = 8 << 20, .ready = on_ready},
+        .allowance = {.request = r, .least = BURST, .most = 8 << 20, .ready = on_ready},
         .header = LEAT__FETCH_REQUEST__INIT};
     f->header.max_wait_ms = wait_ms;
     arena_init(&r->arena, 0);
