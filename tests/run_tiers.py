@@ -27,7 +27,7 @@ class Selection:
 
 # Too expensive for the first tier; `ci` has them.
 SLOW = """tidy.py test_run.py test_store_crash.c test_journal_crash.c test_damaged_offsets.c
-    test_raft.c node/test_health.c test_survival.c test_intake.c node/test_clock.c
+    test_raft.c node/test_health.c test_survival.c node/test_clock.c
     replication/test_snapshots.c replication/test_faults.c test_healing.c client/test_memory.c"""
 # Too expensive for `ci`; `long` has them.
 SLOW_UNIT = "test_compaction_sizes.c test_compaction_turns.c test_recovery.c"

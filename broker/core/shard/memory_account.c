@@ -22,8 +22,8 @@ struct memory_queue {
 struct memory_view {
     size_t lanes[MEMORY_CLASSES][MEMORY_LANES], classes[MEMORY_CLASSES], buffers;
     size_t persistent, item_max, free;
-    size_t promised; /* to the first items of empty lanes */
-    size_t usable;   /* `free` without that, and within memory.requests */
+    size_t usable;  /* `free` without what the first items of empty lanes wait for */
+    size_t allowed; /* by memory.requests */
 };
 
 struct memory_shard {
@@ -58,8 +58,8 @@ struct memory_account *memory_account_new(struct memory_plan plan, memory_lock *
     struct memory_account *a = must_zalloc(sizeof *a + plan.shards * sizeof *a->shards);
 
     a->plan = plan;
-    a->credit =
-        amount_min(plan.limit / 16 / MEMORY_CLASSES / 2 / plan.shards, plan.requests / 8);
+    a->credit = amount_min(plan.limit / 16 / MEMORY_CLASSES / 2 / plan.shards,
+                           plan.requests / 16);
     a->lock = lock != NULL ? lock : memory_lock_nothing;
     for (size_t kind = 0; kind < MEMORY_CLASSES; kind++)
         for (size_t lane = 0; lane < MEMORY_UNQUEUED; lane++)
@@ -121,7 +121,7 @@ static struct memory_view memory_view_locked(const struct memory_account *a)
     const struct memory_plan *p = &a->plan;
     const size_t store = p->batches * p->shards;
     struct memory_view v = {0};
-    size_t taken = 0, capacity;
+    size_t taken = 0, promised = 0, capacity;
 
     for (enum memory_part part = 0; part < MEMORY_PARTS; part++)
         *(memory_part_row(part)->is_persistent ? &v.persistent : &taken) +=
@@ -134,11 +134,11 @@ static struct memory_view memory_view_locked(const struct memory_account *a)
         for (size_t lane = 0; lane < MEMORY_LANES; lane++)
             taken += memory_sum_lane(a, &v, kind, lane);
         if (w != NULL && v.lanes[kind][MEMORY_LARGE] == 0)
-            v.promised += amount_min(w->least, v.item_max);
+            promised += amount_min(w->least, v.item_max);
     }
     v.free = amount_minus(capacity, taken + v.buffers);
-    v.usable = amount_min(amount_minus(v.free, v.promised),
-                          amount_minus(p->requests * p->shards, v.buffers));
+    v.usable = amount_minus(v.free, promised);
+    v.allowed = amount_minus(p->requests * p->shards, v.buffers);
     return v;
 }
 
@@ -154,7 +154,8 @@ static struct memory_view memory_view_of(struct memory_account *a)
 
 static size_t memory_view_share(const struct memory_view *v, enum memory_class kind)
 {
-    return amount_minus(v->usable, v->classes[kind]) / MEMORY_SHARES;
+    return amount_minus(amount_min(v->usable, v->allowed), v->classes[kind]) /
+           MEMORY_SHARES;
 }
 
 size_t memory_item_max(struct memory_account *a)
@@ -335,7 +336,7 @@ static bool memory_fits(const struct memory_account *a, const struct memory_view
 
     if (a->is_exhausted && (w->hold->kind != MEMORY_INPUT || w->lane != MEMORY_SMALL))
         return false;
-    if (held + 2 * w->least <= v->usable)
+    if (held + 2 * w->least <= v->usable && w->least <= v->allowed)
         return true;
     if (w->lane == MEMORY_LARGE)
         return held == 0 && amount_min(w->least, v->item_max) <= v->free;

@@ -9,8 +9,8 @@
  *    the limit, and each part at least 1/16. Beyond that they are refused. Their owners
  *    first drop what is idle or can be rebuilt.
  * 3. Buffers wait instead. Each class has a FIFO lane for small, medium and large items.
- *    A lane holds at most as much as remains free. Small and medium lanes also have a
- *    guaranteed part, which a shard uses without a lock.
+ *    A lane holds at most as much as remains free, and all together memory.requests.
+ *    Small and medium lanes also have a guaranteed part, which needs no lock.
  * 4. The first item of an empty lane only has to fit. Until it does, other lanes treat
  *    its size as taken. There is one maximum size: memory_item_max.
  * 5. A client that holds buffers and makes no progress is closed only while their memory

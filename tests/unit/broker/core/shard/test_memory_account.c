@@ -256,7 +256,7 @@ START_TEST(memory_requests_limits_buffers_but_not_the_size_of_one)
 
     plan.requests = 8 * MIB;
     open_account(plan);
-    ck_assert_uint_eq(fill(MEMORY_INPUT, MIB), 8);
+    ck_assert_uint_eq(fill(MEMORY_INPUT, MIB), 16);
     ck_assert_uint_eq(fill(MEMORY_INPUT, 50 * MIB), 1);
 }
 END_TEST

@@ -138,7 +138,7 @@ END_TEST
 /* It was paused for want of memory, and gets that while the disk is behind. */
 START_TEST(a_backlog_may_begin_while_a_producer_waits_for_memory)
 {
-    struct scene *t = scene_start("32MiB", "8MiB");
+    struct scene *t = scene_start_limited("32MiB", "256MiB", 32 << 20, 1);
     struct writer w = writer_growing();
     struct connection *c;
     struct memory_hold others = {0};
@@ -152,7 +152,7 @@ START_TEST(a_backlog_may_begin_while_a_producer_waits_for_memory)
     /* Another client's wait is first in the queue. */
     struct memory_wait first = {.hold = &others, .least = 1 << 20};
 
-    memory_hold_set(t->set.memory, &others, 2 << 20);
+    memory_hold_set(t->set.memory, &others, 8500 << 10);
     ck_assert(!memory_reserve(t->set.memory, &first, t->now.mono_ms));
     w.len = 0;
     say_produce(&w, 4, 600000);

@@ -136,7 +136,7 @@ static void on_granted(struct memory_wait *w)
 
 START_TEST(only_the_longest_stalled_readers_are_closed_for_a_waiter)
 {
-    struct scene *t = scene_start("16MiB", "16MiB");
+    struct scene *t = scene_start("16MiB", "8MiB");
     struct memory_hold hold = {.kind = MEMORY_OUTPUT};
     struct memory_wait wait = {&hold, 1 << 20, .ready = on_granted};
     struct connection *older = greet(t), *newer;
@@ -170,7 +170,7 @@ static void on_allowance_ready(struct allowance *a)
 
 START_TEST(a_read_that_waits_fills_no_lane)
 {
-    struct scene *t = scene_start("16MiB", "16MiB");
+    struct scene *t = scene_start("16MiB", "8MiB");
     struct connection *c = greet(t);
     struct call *call = connection_call(c);
     struct memory_hold others = {.kind = MEMORY_OUTPUT};
