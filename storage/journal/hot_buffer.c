@@ -178,7 +178,7 @@ struct hot_buffer *hot_buffer_new(struct hot_pool *p, size_t bytes)
 {
     struct hot_buffer *b = NULL;
 
-    if (bytes > p->bytes) {
+    if (p == NULL || bytes > p->bytes) {
         b = buffers_new(bytes, 1);
     } else {
         if (p->free == NULL)

@@ -35,7 +35,7 @@ void hot_pool_close(struct hot_pool *p);
  * the last call. */
 void hot_pool_trim(struct hot_pool *p);
 /* A buffer with one reference and at least `bytes` of memory; up to the pool's size it
- * comes from there. */
+ * comes from there, unless `p` is NULL. */
 struct hot_buffer *hot_buffer_new(struct hot_pool *p, size_t bytes);
 
 /* Bytes of all buffers of the process, in use or free. */

@@ -174,7 +174,7 @@ struct horizon log_horizon(const struct log *log);
 /* ---- reading -------------------------------------------------------------------------
  */
 
-/* The memory that a read from a file takes, at least. */
+/* The smaller of the two sizes of pooled read buffers. */
 enum { LOG_READ_SMALL = 256 * 1024 };
 
 /* A read that is being answered, embedded in whatever waits for it. Batches come back
@@ -210,6 +210,7 @@ struct log_read {
     struct slice *slices;
     size_t slice_count;
     size_t bytes;
+    size_t oversized_bytes; /* of the first batch, if max_bytes excluded it; else 0 */
     struct transaction_ranges aborted; /* those that overlap [from, upto) */
 
     /* The log's own. */

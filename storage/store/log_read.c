@@ -73,16 +73,17 @@ void log_read_begin(struct log *log, struct log_read *r)
     r->status = STATUS_OK;
     r->slices = NULL;
     r->slice_count = r->slice_capacity = 0;
-    r->bytes = 0;
+    r->bytes = r->oversized_bytes = 0;
     r->log = log;
 }
 
-/* Whether a batch of `len` bytes may still be given. */
-static bool fits(const struct log_read *r, size_t len)
+/* Whether a batch of `len` bytes may follow `given` bytes. Sets oversized_bytes. */
+static bool log_read_admit(struct log_read *r, size_t given, size_t len)
 {
-    if (r->bytes == 0 && r->first_whole)
+    if (given + len <= r->max_bytes || (given == 0 && r->first_whole))
         return true;
-    return r->bytes + len <= r->max_bytes;
+    r->oversized_bytes = given == 0 ? len : 0;
+    return false;
 }
 
 /* ---- hot ----------------------------------------------------------------------------
@@ -121,7 +122,8 @@ static void take_hot(const struct log *log, struct log_read *r, uint64_t n)
     for (; n < log->hot_end; n++) {
         const struct hot *h = log_hot(log, n);
 
-        if (h->base >= r->upto || !fits(r, h->len) || hot_is_fill(log, h))
+        if (h->base >= r->upto || hot_is_fill(log, h) ||
+            !log_read_admit(r, r->bytes, h->len))
             break;
         if (r->wants_records && r->bytes == 0 && load_u32(h->data + BATCH_AT_COUNT) == 0)
             empty = h;
@@ -323,8 +325,7 @@ static enum verdict cold_check_offset(const struct cold *c, struct bytes data,
 /* The batch is asked for, and the answer has no room for it. Its header tells. */
 static bool cold_exceeds_limit(const struct cold *c, const struct batch *b, size_t given)
 {
-    return batch_next_offset(b) > c->after && (given > 0 || !c->read->first_whole) &&
-           given + b->size > c->read->max_bytes;
+    return batch_next_offset(b) > c->after && !log_read_admit(c->read, given, b->size);
 }
 
 /* The batch at the head of `data`: MORE if it may be passed, and then given if it ends
@@ -337,12 +338,12 @@ static enum verdict judge(const struct cold *c, struct bytes data, size_t given,
     enum verdict verdict;
     bool follows;
 
-    *need = size > 0 ? (size_t)size : DISK_ALIGN;
+    *need = size > 0 && data.len >= BATCH_HEADER ? (size_t)size : DISK_ALIGN;
     if (c->next >= r->upto || c->next >= c->segment->next)
         return VERDICT_DONE;
-    if (size == 0 && c->position + data.len < c->limit)
+    if (data.len < BATCH_HEADER && c->position + data.len < c->limit)
         return VERDICT_LARGER;
-    if (size <= 0 || c->position + *need > c->limit)
+    if (size <= 0 || c->position + (size_t)size > c->limit)
         return VERDICT_CORRUPT;
     follows =
         batch_parse_header(data, b) == STATUS_OK && log_batch_follows(c->log, c->next, b);
@@ -689,6 +690,7 @@ static void end_later(struct cold *c)
 static void read_piece(struct cold *c, size_t wish)
 {
     struct store *s = c->log->store;
+    struct hot_pool *pool = NULL;
     uint64_t end;
 
     /* Its name may be another file's by now. */
@@ -709,10 +711,12 @@ static void read_piece(struct cold *c, size_t wish)
     end = disk_padded(end);
     buf_unref(c->piece);
     c->iov.iov_len = (size_t)(end - c->at);
-    c->piece = &hot_buffer_new(c->iov.iov_len <= COLD_SMALL + BLOCKS ? s->small_pieces
-                                                                     : s->large_pieces,
-                               c->iov.iov_len)
-                    ->buf;
+    /* An answer keeps the whole buffer, but is accounted by its length. */
+    if (c->iov.iov_len > COLD_MAX / 2)
+        pool = s->large_pieces;
+    else if (c->iov.iov_len > COLD_SMALL / 2)
+        pool = s->small_pieces;
+    c->piece = &hot_buffer_new(pool, c->iov.iov_len)->buf;
     c->wait.ready = on_ready;
     segment_use(c->segment, &c->wait);
 }

@@ -50,7 +50,6 @@ static void prefetch_read_piece(struct prefetch *p, struct marked from)
     p->read = (struct log_read){.from = p->segment->base + (int64_t)from.offset,
                                 .upto = p->log->end,
                                 .max_bytes = PREFETCH_PIECE,
-                                .first_whole = true,
                                 .stops_at_damage = true,
                                 .lends = true,
                                 .done = prefetch_on_read,
@@ -121,6 +120,8 @@ void prefetch_start(struct log *log, struct segment *s, uint64_t position,
     if (max_bytes < PREFETCH_PIECE / 4 || !damage_has_free_span(&s->damage))
         return;
     if (log->store->prefetches == PREFETCHES_MAX ||
+        (uint64_t)log->store->prefetches * PREFETCH_PIECE >
+            log->store->options.hot_bytes ||
         !prefetch_find_next(log, s, position, &next) || next.position >= until)
         return;
     p = s->prefetch = must_alloc(sizeof *p);

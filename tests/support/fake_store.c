@@ -690,8 +690,12 @@ static void gather(struct log_read *read)
             continue;
         if (stops && b->next > log->gap_from)
             break;
-        if (b->base >= read->upto || (read->bytes + b->size > read->max_bytes && !whole))
+        if (b->base >= read->upto)
             break;
+        if (read->bytes + b->size > read->max_bytes && !whole) {
+            read->oversized_bytes = read->bytes == 0 ? b->size : 0;
+            break;
+        }
         read->slices[read->slice_count++] = slice_of(b->buf, b->buf->data, b->size);
         read->bytes += b->size;
     }

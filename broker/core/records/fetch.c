@@ -2,11 +2,13 @@
 #include "broker/core/records/fetch.h"
 
 #include "broker/core/settings/config.h"
+#include "proto/base/amount.h"
 #include "proto/base/check.h"
+#include "proto/base/mark.h"
 #include "proto/base/threshold.h"
 
 THRESHOLD(PARKED_MAX, 20000, 8);
-THRESHOLD(ROOM_LEAST, 1088 * 1024, 256); /* a batch of the default max.message.bytes */
+THRESHOLD(RESERVE_LEAST, 32 * 1024, 64); /* fits the small lane of the account */
 
 enum { WAIT_MAX_MS = 3600000 };
 /* Places beyond PARKED_MAX that only replicas may take. A follower whose fetch does not
@@ -72,19 +74,41 @@ static void read_group(struct fetch *f, struct fetch_group *g, size_t budget)
 static void read_all(struct fetch *f)
 {
     uint64_t turn = f->node->records->fetches++;
-    size_t slots = 0, slot = 0;
+    size_t slots = 0, slot;
 
     for (size_t i = 0; i < f->group_count; i++)
         slots += f->groups[i].count;
-    f->first_slot = slots > 0 ? first_of(turn, slots) : 0;
+    slot = slots > 0 ? first_of(turn, slots) : 0;
     f->away = 1; /* so that the last one is the end of this loop */
     for (size_t i = 0; i < f->group_count; i++) {
         struct fetch_group *g = &f->groups[i];
-        const bool has_first = f->first_slot >= slot && f->first_slot < slot + g->count;
 
-        g->first = has_first ? f->first_slot - slot : first_of(turn, g->count);
-        slot += g->count;
+        if (slot < g->count)
+            f->first_group = i;
+        g->first = slot < g->count ? slot : first_of(turn, g->count);
+        slot -= g->count; /* wraps behind the first group */
         read_group(f, g, f->allowance.bytes / f->group_count);
+    }
+    one_done(f);
+}
+
+/* Each group with records gets at least what its lead needs, while the bytes last. */
+static void fetch_read_by_need(struct fetch *f)
+{
+    size_t left = f->allowance.bytes, groups = 0;
+
+    for (size_t i = 0; i < f->group_count; i++)
+        groups += f->groups[i].lead != NULL;
+    f->away = 1;
+    for (size_t i = f->first_group; groups > 0; i++) {
+        struct fetch_group *g = &f->groups[i % f->group_count];
+        size_t budget;
+
+        if (g->lead == NULL)
+            continue;
+        budget = amount_min(amount_max(left / groups--, g->lead->need), left);
+        left -= budget;
+        read_group(f, g, budget);
     }
     one_done(f);
 }
@@ -94,28 +118,32 @@ static void read_all(struct fetch *f)
 static bool read_again(struct fetch *f)
 {
     size_t left = f->allowance.bytes, cut = 0;
-    bool again = false;
 
     for (size_t i = 0; i < f->group_count; i++) {
         const struct fetch_group *g = &f->groups[i];
 
         cut += g->cut;
-        if (!g->cut)
-            left -= g->found < left ? g->found : left;
+        left = amount_minus(left, g->cut ? g->budget : g->found);
     }
+    if (cut == 0 || left < cut)
+        return false;
     f->away = 1;
     for (size_t i = 0; i < f->group_count; i++) {
         struct fetch_group *g = &f->groups[i];
 
-        if (!g->cut || g->budget >= left / cut)
+        if (!g->cut)
             continue;
-        again = true;
         fetch_read_release(g);
-        read_group(f, g, left / cut);
+        read_group(f, g, g->budget + left / cut);
     }
-    if (again)
-        one_done(f);
-    return again;
+    one_done(f);
+    return true;
+}
+
+static void fetch_release_all(struct fetch *f)
+{
+    for (size_t i = 0; i < f->group_count; i++)
+        fetch_read_release(&f->groups[i]);
 }
 
 static void on_allowed(struct allowance *a)
@@ -123,82 +151,79 @@ static void on_allowed(struct allowance *a)
     struct fetch *f = container_of(a, struct fetch, allowance);
 
     if (f->node->stopping) {
+        fetch_release_all(f);
+        memory_hold_set(node_memory(f->node), &f->hold, 0);
         timer_stop(f->node, &f->deadline);
         request_refuse(f->request, STATUS_SHUTTING_DOWN, NULL);
         return;
     }
     for (size_t i = 0; i < f->count; i++)
         f->parts[i].is_same = false; /* nobody watched them meanwhile */
-    read_all(f);
+    (f->lead != NULL ? fetch_read_by_need : read_all)(f);
 }
 
-static bool fetch_begin_unclaimed_read(struct fetch *f)
+static void fetch_on_memory(struct memory_wait *w)
 {
-    struct records *r = f->node->records;
-    /* Each shard reads at least one batch. */
-    const size_t bytes = ROOM_LEAST * (f->group_count > 0 ? f->group_count : 1);
+    struct fetch *f = container_of(w, struct fetch, wait);
 
-    if (r->unclaimed_bytes > 0 && !f->node->stopping &&
-        r->unclaimed_bytes + bytes > memory_account_plan(f->node->o.memory)->cache)
-        return false;
-    r->unclaimed_bytes += f->unclaimed_bytes = bytes;
-    return true;
-}
-
-static void fetch_end_unclaimed_read(struct fetch *f)
-{
-    f->node->records->unclaimed_bytes -= f->unclaimed_bytes;
-    f->unclaimed_bytes = 0;
-}
-
-static bool fetches_admit_unclaimed(struct node *n)
-{
-    struct fetch *f = TAILQ_FIRST(&n->records->unclaimed_waiting);
-
-    if (f == NULL || !fetch_begin_unclaimed_read(f))
-        return false;
-    TAILQ_REMOVE(&n->records->unclaimed_waiting, f, ready_link);
+    MARK("an internal fetch waits for memory");
+    f->allowance.bytes = w->bytes;
     on_allowed(&f->allowance);
-    return true;
 }
 
-/* False: on_allowed will go on. */
-static bool is_allowed(struct fetch *f, size_t most)
-{
-    struct wire *w = f->node->o.wire;
-
-    f->allowance = (struct allowance){.request = request_carrier(f->request),
-                                      .least = most < ROOM_LEAST ? most : ROOM_LEAST,
-                                      .most = most,
-                                      .bytes = most,
-                                      .ready = on_allowed};
-    return w->allow == NULL || f->allowance.request == NULL || w->allow(w, &f->allowance);
-}
-
-/* A fetch of 0 bytes is given one batch, so it needs an allowance, too. */
-static size_t fetch_room_wanted(const struct fetch *f)
-{
-    return f->bytes_max > 0 ? f->bytes_max : 1;
-}
-
-/* Neither this broker's own requests nor other brokers ever wait for an allowance. */
-static bool fetch_is_unclaimed(const struct fetch *f)
+/* The wire would not make it wait: it is this broker's own, or relayed by another. */
+static bool fetch_is_internal(const struct fetch *f)
 {
     return !f->replica &&
            (f->allowance.request == NULL || f->allowance.request->peer >= 0);
 }
 
+/* `most` 0 returns the reservation. False: on_allowed will go on. */
+static bool fetch_reserve(struct fetch *f, size_t least, size_t most)
+{
+    struct node *n = f->node;
+    struct allowance *a = &f->allowance;
+
+    a->least = least;
+    a->most = a->bytes = most;
+    a->is_unmetered = f->lead != NULL; /* a quota must not cut the lead's batch */
+    if (!fetch_is_internal(f))
+        return n->o.wire->allow == NULL || a->request == NULL ||
+               n->o.wire->allow(n->o.wire, a);
+    memory_hold_set(node_memory(n), &f->hold, 0);
+    f->wait = (struct memory_wait){&f->hold, least, most, .ready = fetch_on_memory};
+    if (most > 0 && !memory_reserve(node_memory(n), &f->wait, n->now.mono_ms))
+        return false;
+    a->bytes = f->hold.bytes;
+    return true;
+}
+
 void fetch_round(struct fetch *f)
 {
-    struct records *r = f->node->records;
+    /* A fetch of 0 bytes is given one batch, too. */
+    const size_t most = amount_max(f->bytes_max, 1);
 
-    if (!is_allowed(f, fetch_room_wanted(f)))
-        return;
-    if (!fetch_is_unclaimed(f) ||
-        (TAILQ_EMPTY(&r->unclaimed_waiting) && fetch_begin_unclaimed_read(f)))
+    if (fetch_reserve(f, amount_min(most, RESERVE_LEAST), most))
         read_all(f);
-    else
-        TAILQ_INSERT_TAIL(&r->unclaimed_waiting, f, ready_link);
+}
+
+/* False: the lead has its records. The need grows with each call, so the round ends. */
+static bool fetch_retry_lead(struct fetch *f)
+{
+    struct fetch_part *lead = NULL;
+
+    for (size_t i = 0; i < f->group_count && lead == NULL; i++)
+        lead = f->groups[(f->first_group + i) % f->group_count].lead;
+    if (lead == NULL || lead->need <= f->need)
+        return false;
+    f->lead = lead;
+    f->need = lead->need;
+    for (size_t i = 0; i < f->group_count; i++)
+        if (f->groups[i].lead != NULL)
+            fetch_read_release(&f->groups[i]);
+    if (f->need <= f->allowance.bytes || fetch_reserve(f, f->need, f->need))
+        fetch_read_by_need(f);
+    return true;
 }
 
 static bool is_enough(const struct fetch *f)
@@ -229,23 +254,20 @@ static bool is_cut(const struct fetch *f)
            (f->bytes_min <= 1 || pending >= f->bytes_min || pending >= f->bytes_max);
 }
 
-static void fetch_release_all(struct fetch *f)
-{
-    for (size_t i = 0; i < f->group_count; i++)
-        fetch_read_release(&f->groups[i]);
-}
-
-/* Trim a consumer's records and charge them to its quota. False: the quota does not cover
- * them yet; they are released, and on_allowed starts another round. */
+/* Charge a consumer's records to its quota. False: the quota does not cover them yet;
+ * they are released, and on_allowed starts another round. */
 static bool fetch_charge(struct fetch *f)
 {
-    struct request *carrier = request_carrier(f->request);
-    const size_t bytes = fetch_trim(f, f->allowance.bytes);
+    struct request *carrier = f->allowance.request;
+    const size_t most = amount_max(f->bytes_max, 1);
+    size_t bytes = 0;
 
-    if (carrier == NULL || bytes == 0)
-        return true;
+    if (fetch_is_internal(f))
+        return fetch_reserve(f, 0, 0);
+    for (size_t i = 0; i < f->group_count; i++)
+        bytes += f->groups[i].found;
     carrier->used.fetched = bytes;
-    if (is_allowed(f, fetch_room_wanted(f)))
+    if (bytes == 0 || fetch_reserve(f, amount_min(bytes, most), most))
         return true;
     carrier->used.fetched = 0;
     fetch_release_all(f);
@@ -271,9 +293,10 @@ static void round_over(struct fetch *f)
     const bool enough =
         f->last || n->stopping || n->records->parked_count >= parked_max || is_enough(f);
 
-    if (!enough && read_again(f))
+    if ((!n->stopping && fetch_retry_lead(f)) || (!enough && read_again(f)))
         return;
-    fetch_end_unclaimed_read(f);
+    f->lead = NULL;
+    f->need = 0;
     if (enough || is_cut(f)) {
         if (!f->replica && !fetch_charge(f))
             return;
@@ -286,7 +309,7 @@ static void round_over(struct fetch *f)
         return;
     }
     fetch_release_all(f);
-    is_allowed(f, 0);
+    fetch_reserve(f, 0, 0);
     fetch_park(f);
 }
 
@@ -307,16 +330,12 @@ void fetches_run(struct node *n)
         fetch_unpark(f);
         fetch_round(f);
     }
-    while (fetches_admit_unclaimed(n))
-        continue;
 }
 
 void fetches_stop(struct node *n)
 {
     struct fetch *f;
 
-    while (fetches_admit_unclaimed(n))
-        continue;
     while ((f = TAILQ_FIRST(&n->records->parked)) != NULL) {
         fetch_unpark(f);
         timer_stop(n, &f->deadline);
@@ -334,6 +353,8 @@ struct fetch *fetch_new(struct node *n, struct request *r, uint32_t bytes_max)
     f->request = r;
     f->node = n;
     f->bytes_max = bytes_max < most ? bytes_max : (size_t)most;
+    f->allowance = (struct allowance){.request = request_carrier(r), .ready = on_allowed};
+    f->hold.kind = MEMORY_WORK;
     f->deadline.fire = on_deadline;
     return f;
 }

@@ -6,8 +6,13 @@
  * owns some of the partitions. If the round found enough, or something went wrong, or the
  * time is over, it becomes the answer; else what it found is let go (so that waiting pins
  * no memory), the fetch registers with its partitions and sleeps until one of them has
- * more. How much a round may read is the wire's to say, which knows what the client has
- * taken so far; when memory is short the round waits for its turn.
+ * more.
+ *
+ * A round reads only what it has reserved: a client's on its connection (wire->allow),
+ * any other consumer's as MEMORY_WORK. It begins with a small reservation, and takes
+ * more only if that is free. Partitions take turns to lead a round. The lead's first
+ * batch is returned whatever the limits (KIP-74): if it does not fit, its size is
+ * reserved, and the round reads again.
  *
  * Before records go to a client, the wire is asked once more, with their size in the
  * carrier's `used.fetched`. If the client's quota does not cover them yet, the wire makes
@@ -35,9 +40,11 @@ struct fetch_part {
     bool is_unsettled;          /* `status` is no reason to answer before the deadline */
     bool doubts_producers;      /* a replica: see ReplicaFetchPartition */
     bool got_bad_batch;         /* a replica: at `offset`, and the log was not told yet */
-    bool is_throttled; /* a replica: gets no records in this round (send_throttle.h) */
-    int64_t send_rate; /* a replica: at which its bytes are charged; 0: not at all */
+    bool is_throttled;   /* a replica: gets no records in this round (send_throttle.h) */
+    int64_t send_rate;   /* a replica: at which its bytes are charged; 0: not at all */
+    size_t send_charged; /* a replica: bytes of this round */
     size_t bytes_max;
+    size_t need; /* bytes without which its last read could not begin; or 0 */
     struct fetch_group *group; /* NULL: refused at the door, `status` says why */
     struct watcher watcher;
     bool is_same; /* nothing has happened to it since the last round: it was watched */
@@ -68,10 +75,11 @@ struct fetch_group {
     unsigned shard;
     struct fetch_part **parts;
     size_t count;
-    size_t first;   /* who is served first, in this round */
-    size_t budget;  /* bytes */
-    size_t reading; /* cold reads under way */
-    size_t found;   /* bytes */
+    size_t first;            /* who is served first, in this round */
+    struct fetch_part *lead; /* the first with records to read; or NULL */
+    size_t budget;           /* bytes */
+    size_t reading;          /* cold reads under way */
+    size_t found;            /* bytes */
     size_t pending; /* about how many bytes its parts have, if bytes_min is above 1 */
     bool cut;       /* there is more than its bytes had room for */
     bool failed;    /* a part has something to say other than records */
@@ -88,14 +96,17 @@ struct fetch {
     size_t group_count;
     struct fetch_part **slots; /* the parts by group */
     size_t away;               /* groups whose round is not over */
-    size_t first_slot;         /* whose batch is sent whatever its size, in this round */
+    size_t first_group;        /* in this round */
+    struct fetch_part *lead; /* NULL, or the round reads again to give it `need` bytes */
+    size_t need;
     size_t bytes_min, bytes_max;
     struct allowance allowance; /* for what this round reads */
-    size_t unclaimed_bytes;     /* its part of records.unclaimed_bytes */
-    bool refused;               /* some part was, at the door */
-    bool replica;               /* a follower asks, */
-    int32_t node_id;            /* this one, */
-    int64_t broker_epoch;       /* as this process */
+    struct memory_hold hold;    /* MEMORY_WORK */
+    struct memory_wait wait;
+    bool refused;         /* some part was, at the door */
+    bool replica;         /* a follower asks, */
+    int32_t node_id;      /* this one, */
+    int64_t broker_epoch; /* as this process */
     bool wants_previous_epoch;
     bool read_committed;
     const char *rack; /* a consumer: where it stands; "": reads from leaders only */
@@ -131,13 +142,7 @@ struct fetch_part *fetch_plan_add(struct node *n, struct fetch *f,
                                   const struct topic *topic, int32_t partition);
 void fetch_plan_end(struct fetch *f);
 
-/* fetch_answer.c: shards read at the same time, and each reads its first batch whole.
- * Release what does not fit, so that only one batch of the answer exceeds a limit
- * (KIP-74), and none other is sent with a batch above `bytes_max`. Returns the bytes that
- * remain. */
-size_t fetch_trim(struct fetch *f, size_t bytes_max);
-
-/* Make the last round the answer. */
+/* fetch_answer.c: make the last round the answer. */
 void fetch_answer(struct fetch *f);
 /* The slices of all parts, in order, become the request's; false without memory. */
 bool fetch_take_slices(struct fetch *f);

@@ -3,26 +3,6 @@
 #include "broker/core/metadata/image.h"
 #include "broker/core/shard/metrics.h"
 
-size_t fetch_trim(struct fetch *f, size_t bytes_max)
-{
-    size_t slots = 0, kept = 0;
-
-    for (size_t i = 0; i < f->group_count; i++)
-        slots += f->groups[i].count;
-    for (size_t i = 0; i < slots; i++) {
-        struct fetch_part *part = f->slots[(f->first_slot + i) % slots];
-        const size_t bytes = part->read.bytes;
-
-        if (kept == 0 || (bytes <= part->bytes_max && kept + bytes <= bytes_max)) {
-            kept += bytes;
-        } else if (bytes > 0) {
-            log_read_release(&part->read);
-            part->read = (struct log_read){0};
-        }
-    }
-    return kept;
-}
-
 /* The slices' references move from the reads to the answer. */
 bool fetch_take_slices(struct fetch *f)
 {

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "broker/core/records/fetch.h"
 
+#include "proto/base/amount.h"
 #include "proto/base/check.h"
 #include "proto/base/threshold.h"
 
@@ -25,6 +26,7 @@ static void fetch_on_log_changed(struct fetch_group *g, struct fetch_part *part)
 static void count_result(struct fetch_group *g, struct fetch_part *part)
 {
     g->found += part->read.bytes;
+    part->need = part->read.oversized_bytes;
     g->cut |= part->read.upto < part->upto; /* by the list of aborted transactions */
     send_throttle_charge(g->node, part);
     if (part->read.status == STATUS_NOT_FOUND)
@@ -73,7 +75,9 @@ static size_t look_at_all(struct fetch_group *g)
                 g->node, g, part,
                 node_next_partition(g->node, &topic, part->topic_id, part->partition));
         part->is_same = false;
-        if (g->fetch->replica)
+        if (g->fetch->lead != NULL)
+            send_throttle_charge(g->node, part);
+        else if (g->fetch->replica)
             send_throttle_admit(g->node, g->fetch->node_id, part);
         g->failed |= (part->status && !part->is_unsettled) || part->diverges ||
                      part->preferred_replica != 0;
@@ -87,10 +91,13 @@ static size_t look_at_all(struct fetch_group *g)
 static size_t cold_share(const struct fetch_part *part, const struct log *log,
                          size_t behind, size_t left)
 {
-    size_t share = left / behind > SHARE_MIN ? left / behind : SHARE_MIN;
+    const struct fetch *f = part->group->fetch;
+    const size_t most =
+        amount_min(part->bytes_max, part == f->lead ? left : f->allowance.bytes);
+    const size_t share = amount_min(amount_max(left / behind, SHARE_MIN), most);
 
-    return log_bytes_from(log, part->offset,
-                          share < part->bytes_max ? share : part->bytes_max);
+    return amount_max(log_bytes_from(log, part->offset, share),
+                      part == f->lead ? f->need : BATCH_HEADER);
 }
 
 /* Read from the files. What the system's cache has is there at once; of the rest no more
@@ -114,14 +121,15 @@ static void read_cold(struct fetch_group *g, struct fetch_part *part, struct log
 /* What a part leaves goes to the next. A cold one gets its share or waits for another
  * round, which begins with others. */
 static void read_part(struct fetch_group *g, struct fetch_part *part, size_t behind,
-                      size_t *left, bool first)
+                      size_t *left)
 {
     struct partition *p = node_partition(g->node, part->topic_id, part->partition);
-    size_t limit = part->bytes_max < *left ? part->bytes_max : *left;
-
+    const struct fetch *f = g->fetch;
     const size_t room = *left;
+    size_t limit =
+        amount_min(amount_max(part->bytes_max, part == f->lead ? f->need : 0), room);
 
-    if (limit == 0 && !first) {
+    if ((limit == 0 && part != g->lead) || (f->lead != NULL && limit < part->need)) {
         g->cut = true;
         return;
     }
@@ -129,7 +137,6 @@ static void read_part(struct fetch_group *g, struct fetch_part *part, size_t beh
     part->read = (struct log_read){.from = part->offset,
                                    .upto = part->upto,
                                    .max_bytes = limit,
-                                   .first_whole = first,
                                    .wants_records = !g->fetch->replica &&
                                                     !fetch_is_for_repair(g->fetch),
                                    .stops_at_damage = fetch_is_for_repair(g->fetch),
@@ -140,19 +147,18 @@ static void read_part(struct fetch_group *g, struct fetch_part *part, size_t beh
         count_result(g, part);
         limit = part->read.bytes;
     } else {
-        size_t share = cold_share(part, p->log, behind, *left);
-
-        if (share > *left && !first) {
+        limit = cold_share(part, p->log, behind, room);
+        if (limit > room) {
+            part->need = limit;
             g->cut = true;
             return;
         }
-        limit = limit < share ? limit : share;
         part->read.max_bytes = limit;
         read_cold(g, part, p->log);
     }
     g->cut |= room < part->bytes_max &&
               limit < log_bytes_from(p->log, part->offset, part->bytes_max);
-    *left -= limit < *left ? limit : *left;
+    *left -= limit;
 }
 
 /* An upper bound of what the parts could give if there were room for all of it. */
@@ -174,9 +180,9 @@ static size_t fetch_pending_bytes(struct fetch_group *g)
 bool fetch_read(struct node *n, struct fetch_group *g)
 {
     size_t left, behind;
-    bool first = true;
 
     g->node = n;
+    g->lead = NULL;
     g->found = 0;
     g->cut = false;
     g->failed = false;
@@ -186,13 +192,16 @@ bool fetch_read(struct node *n, struct fetch_group *g)
         return true;
     g->pending = g->fetch->bytes_min > 1 ? fetch_pending_bytes(g) : 0;
     left = g->found < g->budget ? g->budget - g->found : 0;
-    for (size_t i = 0; behind > 0; i++) {
-        struct fetch_part *part = g->parts[(g->first + i) % g->count];
+    for (size_t i = g->first; behind > 0; i++) {
+        struct fetch_part *part = g->parts[i % g->count];
 
         if (!is_behind(part))
             continue;
-        read_part(g, part, behind--, &left, first);
-        first = false;
+        if (g->lead == NULL) {
+            g->lead = part;
+            g->first = i % g->count;
+        }
+        read_part(g, part, behind--, &left);
     }
     return g->reading == 0;
 }

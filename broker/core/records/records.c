@@ -14,7 +14,6 @@ struct records *records_new(void)
     TAILQ_INIT(&r->looks_waiting);
     TAILQ_INIT(&r->ready);
     TAILQ_INIT(&r->parked);
-    TAILQ_INIT(&r->unclaimed_waiting);
     record_time_reader_init(&r->time_reader);
     room_init(&r->room);
     build_init(&r->build);
@@ -43,9 +42,7 @@ void records_stop(struct node *n)
 
 bool records_are_ready(const struct node *n)
 {
-    return !TAILQ_EMPTY(&n->records->ready) ||
-           (!TAILQ_EMPTY(&n->records->unclaimed_waiting) &&
-            n->records->unclaimed_bytes == 0);
+    return !TAILQ_EMPTY(&n->records->ready);
 }
 
 bool records_were_crowded(struct node *n)

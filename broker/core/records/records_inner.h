@@ -26,10 +26,6 @@ struct records {
     TAILQ_HEAD(, fetch) ready;  /* woken: look again at the end of the turn */
     TAILQ_HEAD(, fetch) parked; /* all that wait, woken or not */
     size_t parked_count;
-    /* Fetches for HTTP clients read without a connection's allowance, so only some at a
-     * time. */
-    TAILQ_HEAD(, fetch) unclaimed_waiting;
-    size_t unclaimed_bytes;
     uint64_t fetches;               /* rotates who is served first */
     struct map registration_queues; /* registration.c; by producer id */
     struct send_throttle send_throttle;

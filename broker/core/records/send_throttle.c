@@ -78,12 +78,14 @@ void send_throttle_admit(struct node *n, int32_t follower, struct fetch_part *pa
         part->bytes_max = (size_t)credit_bytes + 1; /* the first batch is read whole */
 }
 
-void send_throttle_charge(struct node *n, const struct fetch_part *part)
+void send_throttle_charge(struct node *n, struct fetch_part *part)
 {
     struct send_throttle *t = &n->records->send_throttle;
 
     if (part->send_rate == 0)
         return;
-    t->paid_us += (int64_t)part->read.bytes * US_PER_S / part->send_rate;
+    t->paid_us +=
+        (int64_t)(part->read.bytes - part->send_charged) * US_PER_S / part->send_rate;
+    part->send_charged = part->read.bytes;
     t->rate = part->send_rate;
 }

@@ -27,5 +27,5 @@ struct send_throttle {
 /* Before a part of the fetch of broker `follower` is read: sets `is_throttled` and
  * `send_rate`, and may lower `bytes_max`. */
 void send_throttle_admit(struct node *n, int32_t follower, struct fetch_part *part);
-/* After a part was read. */
-void send_throttle_charge(struct node *n, const struct fetch_part *part);
+/* After a part was read, or its records were released to be read again. */
+void send_throttle_charge(struct node *n, struct fetch_part *part);

@@ -127,6 +127,25 @@ START_TEST(small_pieces_give_the_same_batches)
 }
 END_TEST
 
+START_TEST(a_first_batch_beyond_the_limit_is_reported_and_a_small_read_has_a_small_buffer)
+{
+    begin(false, RECORD_BYTES);
+    const size_t size = scene.logs[LOG].batches[1].size;
+
+    for (size_t fits = 0; fits < 2; fits++) {
+        cold = (struct log_read){
+            .from = 1, .upto = BATCHES, .max_bytes = size - 1 + fits, .done = on_read};
+        log_read_cold(stored, &cold);
+        ck_assert_int_eq(finish_read(), STATUS_OK);
+        ck_assert_uint_eq(cold.bytes, fits ? size : 0);
+        ck_assert_uint_eq(cold.oversized_bytes, fits ? 0 : size);
+        ck_assert(!fits || cold.slices[0].buf->capacity < LOG_READ_SMALL / 2);
+        log_read_release(&cold);
+    }
+    scene_end(&scene);
+}
+END_TEST
+
 START_TEST(a_read_whose_segment_is_trimmed_reports_no_damage)
 {
     use_small_pieces();
@@ -496,6 +515,9 @@ END_TEST
 
 void add_tests(TCase *tc)
 {
+    tcase_add_test(
+        tc,
+        a_first_batch_beyond_the_limit_is_reported_and_a_small_read_has_a_small_buffer);
     tcase_add_loop_test(tc, a_batch_above_the_limit_is_not_read_from_the_disk, 0, 2);
     tcase_add_loop_test(tc, small_pieces_give_the_same_batches, 0, 10);
     tcase_add_loop_test(tc, a_read_whose_segment_is_trimmed_reports_no_damage, 0, 2);

@@ -232,6 +232,7 @@ START_TEST(a_store_has_a_limited_number_of_prefetches)
         fetch(stored->segments[i]->base, MIB);
         settle();
     }
+    scene.store->options.hot_bytes = _i ? 16 << 20 : 1 << 20;
     for (int i = 0; i < SEGMENTS; i++) {
         struct segment *s = stored->segments[i];
 
@@ -240,7 +241,7 @@ START_TEST(a_store_has_a_limited_number_of_prefetches)
         log_cache_note_checked(stored, s, 0, PER_MIB * scene.logs[LOG].batches[0].size);
         fetch(s->base, MIB);
     }
-    ck_assert_uint_eq(scene.store->prefetches, 8);
+    ck_assert_uint_eq(scene.store->prefetches, _i ? 8 : 2);
     settle();
     ck_assert_uint_eq(scene.store->prefetches, 0);
     scene_end(&scene);
@@ -291,5 +292,5 @@ void add_tests(TCase *tc)
     tcase_add_loop_test(tc, a_waiting_reader_is_told_when_its_records_go, 0, 3);
     tcase_add_loop_test(tc, damage_ahead_ends_the_prefetch_and_reaches_no_reader, 0, 2);
     tcase_add_test(tc, a_waiting_reader_reads_for_itself_after_a_failure);
-    tcase_add_test(tc, a_store_has_a_limited_number_of_prefetches);
+    tcase_add_loop_test(tc, a_store_has_a_limited_number_of_prefetches, 0, 2);
 }

@@ -169,7 +169,7 @@ START_TEST(fetched_bytes_are_bounded_and_counted)
     send_consumer_fetch(all);
     ck_assert_uint_eq(allowance->most,
                       (size_t)config_number(&scene.config, CONFIG_CONNECTION_BYTES));
-    ck_assert_uint_eq(allowance->least, 1088 << 10);
+    ck_assert_uint_eq(allowance->least, all);
     ck_assert_uint_eq(metric_now(METRIC_FETCHED_BYTES), all);
     ck_assert_uint_eq(scene.topic.traffic.fetched_bytes, all);
     ck_assert_uint_eq(request.used.fetched, all);

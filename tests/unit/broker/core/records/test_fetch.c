@@ -317,6 +317,88 @@ START_TEST(one_batch_of_an_answer_may_exceed_a_limit)
 }
 END_TEST
 
+static size_t granted_bytes;
+
+static bool allow_least(struct wire *wire, struct allowance *a)
+{
+    if (a->request->used.fetched == 0 && granted_bytes < a->least)
+        granted_bytes = a->least;
+    a->bytes = a->least;
+    return true;
+}
+
+/* The partitions that return records, as bits. */
+static unsigned fetch_within_grant(const struct ask_fetch *q)
+{
+    const Leat__FetchResponse *a;
+    unsigned served = 0;
+    size_t bytes = 0;
+
+    granted_bytes = 0;
+    fake_wire_node(w, 0)->o.wire->allow = allow_least;
+    ask_fetch(w, q);
+    fake_wire_run(w);
+    a = (const void *)fake_wire_answer(w);
+    for (unsigned p = 0; p < q->count; p++) {
+        bytes += a->topics[0]->partitions[p]->batch_bytes;
+        served |= (unsigned)(a->topics[0]->partitions[p]->batch_bytes > 0) << p;
+    }
+    ck_assert_uint_gt(bytes, 0);
+    ck_assert_uint_eq(granted_bytes, bytes > 32768 ? bytes : 32768);
+    return served;
+}
+
+/* Large batches take turns with small ones, from memory and from disk. */
+START_TEST(a_fetch_reserves_what_it_reads)
+{
+    const struct ask_fetch q = {.topic = "t",
+                                .partitions = {0, 1, 2, 3, 4, 5, 6, 7},
+                                .offsets = {1, 1, 1},
+                                .count = 8,
+                                .min_bytes = 1,
+                                .max_bytes = 50 << 20};
+    unsigned served = 0;
+
+    fill_shards(1u << (_i / 2));
+    for (int32_t p = 0; p < 3; p++) {
+        const struct ask_batch batch = {.partition = p, .records = 1, .bytes = 200000};
+
+        ask_produce(w, &(struct ask_produce){
+                           .topic = "t", .acks = -1, .batches = &batch, .count = 1});
+    }
+    fake_wire_run(w);
+    mood()->cold = _i % 2;
+    for (int round = 0; round < 30; round++)
+        served |= fetch_within_grant(&q);
+    ck_assert_uint_eq(served, 0xff);
+}
+END_TEST
+
+/* Its wait is granted, expires, or is granted during a stop. */
+START_TEST(another_brokers_fetch_waits_for_work_memory)
+{
+    const char *answers[] = {"[0..1]", "{high_watermark=2}", "SHUTTING_DOWN"};
+    struct memory_account *account =
+        memory_account_new(memory_plan_make(32 << 20, 1, 0), NULL);
+    struct node *n = fake_wire_node(w, 0);
+
+    fill(0, 1);
+    n->o.memory = account;
+    memory_sample(account, 32 << 20);
+    fake_wire_pose_as(w, 2);
+    ask_fetch_from(w, "t", 0, 0);
+    ck_assert_str_eq(fake_wire_said(w), "");
+    memory_sample(account, _i == 1 ? 32 << 20 : 0);
+    n->stopping = _i == 2;
+    memory_run(node_memory(n), n->now.mono_ms + MEMORY_WAIT_MS);
+    n->stopping = false;
+    ck_assert_ptr_nonnull(strstr(fake_wire_said(w), answers[_i]));
+    ck_assert_uint_eq(memory_held(node_memory(n), MEMORY_WORK), 0);
+    n->o.memory = NULL;
+    memory_account_free(account);
+}
+END_TEST
+
 static struct allowance *over_quota;
 static uint64_t charged_bytes;
 
@@ -525,6 +607,8 @@ void add_tests(TCase *tc)
     tcase_add_loop_test(tc, min_bytes_hold_when_the_room_is_small, 0, 2);
     tcase_add_loop_test(tc, one_batch_of_an_answer_may_exceed_a_limit, 0, 6);
     tcase_add_loop_test(tc, records_wait_until_the_quota_covers_them, 0, 2);
+    tcase_add_loop_test(tc, a_fetch_reserves_what_it_reads, 0, 6);
+    tcase_add_loop_test(tc, another_brokers_fetch_waits_for_work_memory, 0, 3);
     tcase_add_test(tc, topic_goes_while_there_is_no_room);
     tcase_add_test(tc, stop_ends_who_waits_for_room);
     tcase_add_test(tc, cold_partitions_take_turns);

@@ -65,8 +65,8 @@ static const char *read_round(size_t budget)
 START_TEST(the_budget_passes_from_part_to_part)
 {
     group->first = 1;
-    ck_assert_str_eq(read_round(0), "010");
-    ck_assert(group->cut);
+    ck_assert_str_eq(read_round(0), "000");
+    ck_assert(group->cut && group->lead == &parts[1] && parts[1].need == BATCHES(1));
     ck_assert_str_eq(read_round(BATCHES(4)), "040");
     ck_assert(group->cut);
     ck_assert_str_eq(read_round(BATCHES(11)), "344");
@@ -82,7 +82,11 @@ END_TEST
 START_TEST(a_cold_part_gets_its_whole_share_or_nothing)
 {
     scene.media->mood.cold = true;
+    ck_assert_str_eq(read_round(BATCHES(2)), "000");
+    ck_assert_uint_eq(parts[0].need, BATCHES(4));
+    fetch->allowance.bytes = BATCHES(2);
     ck_assert_str_eq(read_round(BATCHES(2)), "200");
+    fetch->allowance.bytes = 10000;
     ck_assert_str_eq(read_round(BATCHES(12) - 1), "440");
     ck_assert(group->cut);
     ck_assert_str_eq(read_round(BATCHES(12)), "444");
@@ -125,18 +129,6 @@ START_TEST(an_error_or_a_divergence_ends_the_wait_and_is_not_read)
     parts[1].leader_epoch = parts[1].last_epoch = 0;
     ck_assert_str_eq(read_round(10000), "434");
     ck_assert(!group->failed);
-}
-END_TEST
-
-START_TEST(trimming_keeps_what_fits_exactly)
-{
-    read_round(10000);
-    fetch->first_slot = 1;
-    parts[2].bytes_max = BATCHES(4);
-    ck_assert_uint_eq(fetch_trim(fetch, BATCHES(8)), BATCHES(8));
-    ck_assert_uint_eq(parts[0].read.bytes, 0);
-    parts[2].bytes_max--;
-    ck_assert_uint_eq(fetch_trim(fetch, BATCHES(8)), BATCHES(4));
 }
 END_TEST
 
@@ -216,6 +208,22 @@ START_TEST(a_move_gets_bounded_credit_and_waits_for_what_it_overdraws)
 }
 END_TEST
 
+START_TEST(a_move_pays_once_for_a_round_that_reads_again)
+{
+    int64_t paid_us;
+
+    begin_move(0);
+    admit_after(0);
+    read_round(10000);
+    paid_us = scene.node.records->send_throttle.paid_us;
+    fetch->lead = &parts[1];
+    ck_assert_str_eq(read_round(10000), "444");
+    ck_assert_int_eq(scene.node.records->send_throttle.paid_us, paid_us);
+    read_round(0);
+    ck_assert_uint_eq(admit_after(0)->bytes_max, 601);
+}
+END_TEST
+
 START_TEST(only_committed_records_for_an_added_replica_are_throttled)
 {
     begin_move(0);
@@ -259,7 +267,6 @@ void add_tests(TCase *tc)
     tcase_add_loop_test(
         tc, a_cold_read_lends_files_only_to_a_connection_that_can_send_them, 0, 3);
     tcase_add_loop_test(tc, an_error_or_a_divergence_ends_the_wait_and_is_not_read, 0, 2);
-    tcase_add_test(tc, trimming_keeps_what_fits_exactly);
     tcase_add_loop_test(
         tc, only_a_consumer_of_leaders_skips_partitions_that_did_not_change, 0, 3);
     tcase_add_test(tc, a_partition_that_was_removed_after_the_round_wakes_the_fetch);
@@ -267,5 +274,6 @@ void add_tests(TCase *tc)
                         2);
     tcase_add_loop_test(tc, only_committed_records_for_an_added_replica_are_throttled, 0,
                         6);
+    tcase_add_test(tc, a_move_pays_once_for_a_round_that_reads_again);
     tcase_add_test(tc, the_lower_rate_is_divided_among_the_shards_that_send);
 }
