@@ -97,13 +97,6 @@ static size_t settings(const struct swarm *s, int topic, Leat__ConfigEntry *e)
     return count;
 }
 
-/* Any of its records may go, whenever a broker finds it old. */
-static void expect_expiry(struct admin *a, int topic)
-{
-    for (int32_t i = 0; i < PARTITIONS_MAX; i++)
-        oracle_trimmed(a->client.town->oracle, topic, i, INT64_MAX);
-}
-
 static void create(struct admin *a, int topic)
 {
     const struct swarm *s = a->client.town->swarm;
@@ -120,7 +113,7 @@ static void create(struct admin *a, int topic)
     q.config = list;
     q.n_config = settings(s, topic, e);
     if (swarm_expires(s, topic))
-        expect_expiry(a, topic);
+        oracle_retention_requested(a->client.town->oracle, topic, RETENTION_BY_AGE, 1000);
     a->making = topic;
     ask(a, RPC_CREATE_TOPIC, &q.base);
 }
@@ -133,7 +126,7 @@ static void delete (struct admin *a, int topic)
     topic_name(topic, name);
     q.name = name;
     a->made[topic] = false;
-    oracle_topic_removed(a->client.town->oracle, topic);
+    oracle_deletion_requested(a->client.town->oracle, topic);
     ask(a, RPC_DELETE_TOPIC, &q.base);
 }
 
@@ -179,20 +172,21 @@ static void configure(struct admin *a, int topic)
         chance_one_in(&c->random, 3) && topic != swarm_unclean_topic(c->town->swarm);
     const bool by_age = retention && chance_one_in(&c->random, 2);
     const int64_t batch = swarm_batch_bytes(c->town->swarm);
+    const int64_t limit =
+        by_age ? chance_log(&c->random, 1000, 20000)
+               : chance_log(&c->random, batch > 65536 ? batch : 65536, 1 << 20);
     char name[8], value[24];
 
     topic_name(topic, name);
-    snprintf(value, sizeof value, "%d",
-             (int)(by_age
-                       ? chance_log(&c->random, 1000, 20000)
-                       : chance_log(&c->random, batch > 65536 ? batch : 65536, 1 << 20)));
+    snprintf(value, sizeof value, "%d", (int)limit);
     q.name = name;
     e.key = by_age ? "retention.ms" : retention ? "retention.bytes" : "segment.bytes";
     e.value = value;
     q.set = list;
     q.n_set = 1;
     if (retention)
-        expect_expiry(a, topic);
+        oracle_retention_requested(c->town->oracle, topic,
+                                   by_age ? RETENTION_BY_AGE : RETENTION_BY_SIZE, limit);
     ask(a, RPC_ALTER_TOPIC, &q.base);
 }
 

@@ -34,7 +34,7 @@ struct instant sim_broker_now(const struct sim_broker *b)
     moment mono = b->world->now + b->world->now / MILLION * b->drift_ppm;
 
     return (struct instant){1000000 + mono / MILLISECOND,
-                            1700000000000 + (mono + b->wall_offset) / MILLISECOND};
+                            SIM_FIRST_WALL_MS + (mono + b->wall_offset) / MILLISECOND};
 }
 
 /* The moment at which this broker's clock will say `mono_ms`. */

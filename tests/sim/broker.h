@@ -20,6 +20,8 @@
 
 enum { SIM_SHARDS = 4 };
 
+#define SIM_FIRST_WALL_MS INT64_C(1700000000000)
+
 /* For the names +/1/#, unless they go to swarm_mqtt_topic. */
 #define SIM_MQTT_SECOND_TOPIC "mqtt-1"
 

@@ -30,7 +30,8 @@ struct crew {
 
 static struct place *place_of(struct crew *c, int topic, int32_t partition)
 {
-    return oracle_may_go(c->town->oracle, topic) ? NULL : &c->places[topic][partition];
+    return oracle_was_deleted(c->town->oracle, topic) ? NULL
+                                                      : &c->places[topic][partition];
 }
 
 const char *crew_invariant(const struct crew *c, const char *id)

@@ -14,7 +14,8 @@ enum entry_kind {
 
 struct entry {
     int64_t base, next, producer;
-    uint32_t crc;
+    int64_t time_ms; /* its timestamp, or when it was seen if that is earlier */
+    uint32_t crc, size;
     int32_t epoch, sequence;
     int16_t producer_epoch;
     enum entry_kind kind;

@@ -11,13 +11,15 @@
 
 #include <inttypes.h>
 #include <stdio.h>
+#include <stdlib.h>
 
 enum { LINES_MAX = 4, HTTP_TIMEOUT_MS = 5000 };
 
 struct http_request {
     struct ask ask;
     struct event timer;
-    int status; /* of the last response; 0: there was none */
+    int status;           /* of the last response; 0: there was none */
+    struct uuid topic_id; /* what the name last meant to all brokers; or zero */
 };
 
 struct http_client {
@@ -49,9 +51,25 @@ static void http_wait(struct http_client *h, struct http_request *r)
               w->now + chance_log(&h->client.random, 10, 400) * MILLISECOND);
 }
 
-static bool http_is_checked(const struct http_client *h)
+static bool http_is_checked(const struct http_client *h, const struct http_request *r)
 {
-    return !oracle_may_go(h->client.town->oracle, h->topic);
+    return !uuid_equal(r->topic_id, (struct uuid){0}) &&
+           !oracle_id_is_deleted(h->client.town->oracle, h->topic, r->topic_id);
+}
+
+/* True if the checks begin with this request, or resume with a recreated topic. */
+static bool http_begin_checks(struct http_client *h, struct http_request *r)
+{
+    const struct uuid id = h->client.topics[h->topic].id;
+
+    if (http_is_checked(h, r))
+        return false;
+    if (!oracle_id_is_current(h->client.town->oracle, h->topic, id)) {
+        client_refresh(&h->client);
+        return false;
+    }
+    r->topic_id = id;
+    return true;
 }
 
 /* If not, the request is tried later. */
@@ -104,7 +122,7 @@ static json_t *http_take_response(struct http_client *h, struct http_request *r)
         printf("%30s%.*s", "", (int)body.len, (const char *)body.data);
     if (r->status == 503 || r->status == 429 || r->status == 404 ||
         (r->status == 409 && r == &h->get && h->may_skip) ||
-        (r->status / 100 == 4 && !http_is_checked(h)))
+        (r->status / 100 == 4 && oracle_was_deleted(t->oracle, h->topic)))
         return NULL;
     json = json_loadb((const char *)body.data, body.len, JSON_ALLOW_NUL, NULL);
     if (r->status != 200 || json == NULL)
@@ -132,7 +150,7 @@ static void http_check_published(struct http_client *h, const json_t *offsets)
     CHECK(http_number(range, "count") == h->line_count);
     for (int64_t i = 0; i < h->line_count; i++)
         oracle_record_published(
-            c->town->oracle, c->topics[h->topic].id, h->partition,
+            c->town->oracle, h->post.topic_id, h->partition,
             &(struct record){.offset = http_number(range, "offset") + i,
                              .key = bytes_of(h->key),
                              .value = bytes_of(h->lines[i])});
@@ -145,7 +163,7 @@ static void http_on_published(struct ask *a)
 
     if (response == NULL)
         return;
-    if (http_is_checked(h))
+    if (http_is_checked(h, &h->post))
         http_check_published(h, json_object_get(response, "offsets"));
     h->line_count = 0;
     json_decref(response);
@@ -177,6 +195,7 @@ static void http_publish(struct event *e)
     }
     if (h->line_count == 0)
         http_draw_records(h);
+    http_begin_checks(h, &h->post);
     frame = http_begin_frame(h);
     write_format(&frame, "lines=true&partition=%d&key=%%%02x&timestamp_ms=%" PRId64 "%c",
                  (int)h->partition, (unsigned)h->key[0], h->timestamp_ms, 0);
@@ -191,10 +210,18 @@ static void http_publish(struct event *e)
 static struct record_view *http_view(struct http_client *h, int64_t partition)
 {
     CHECK(partition >= 0 && partition < PARTITIONS_MAX);
-    h->views[partition].topic = h->client.topics[h->topic].id;
+    h->views[partition].topic = h->get.topic_id;
     h->views[partition].partition = (int32_t)partition;
     h->views[partition].read_committed = h->read_committed;
     return &h->views[partition];
+}
+
+static void http_restart_reading(struct http_client *h)
+{
+    h->cursor[0] = '\0';
+    for (size_t i = 0; i < PARTITIONS_MAX; i++)
+        free(h->views[i].digests);
+    memset(h->views, 0, sizeof h->views);
 }
 
 /* The simulator's keys are always text. */
@@ -241,10 +268,10 @@ static void http_on_page(struct ask *a)
     const char *cursor = json_string_value(json_object_get(page, "cursor"));
 
     if (h->get.status == 409) /* the topic was created again, or see `may_skip` */
-        h->cursor[0] = '\0';
+        http_restart_reading(h);
     if (page == NULL)
         return;
-    if (http_is_checked(h) && !h->may_skip)
+    if (http_is_checked(h, &h->get) && !h->may_skip)
         http_check_page(h, page);
     CHECK(cursor != NULL && strlen(cursor) < sizeof h->cursor);
     snprintf(h->cursor, sizeof h->cursor, "%s", cursor);
@@ -263,6 +290,8 @@ static void http_read(struct event *e)
 
     if (!http_knows_topic(h, &h->get))
         return;
+    if (http_begin_checks(h, &h->get))
+        http_restart_reading(h);
     h->may_skip |= h->topic == swarm_unclean_topic(c->town->swarm) &&
                    oracle_level(c->town->oracle) < LEVEL_OF_CURSOR_EPOCHS;
     frame = http_begin_frame(h);
@@ -302,8 +331,8 @@ bool http_client_is_done(struct http_client *h, char why[static 200])
     if (h->line_count > 0 || h->get.status != 200)
         return snprintf(why, 200, "L4 over HTTP, POST gets %d and GET gets %d",
                         h->post.status, h->get.status) < 0;
-    for (int32_t i = 0;
-         http_is_checked(h) && !h->may_skip && i < swarm_lanes(h->client.town->swarm);
+    for (int32_t i = 0; http_is_checked(h, &h->get) && !h->may_skip &&
+                        i < swarm_lanes(h->client.town->swarm);
          i++) {
         const int64_t offset =
             oracle_record_awaited(h->client.town->oracle, http_view(h, i));

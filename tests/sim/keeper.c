@@ -115,7 +115,7 @@ static void judge(struct keeper *k, int64_t offset)
 
     note(t->world, k->client.party + 95, "is committed", offset, k->acked,
          k->coordinator + 1);
-    if (oracle_may_go(t->oracle, k->topic[1] - '0'))
+    if (oracle_was_deleted(t->oracle, k->topic[1] - '0'))
         k->acked = -1; /* and with the topic its offsets */
     if (is_in_doubt(k, offset))
         k->acked = offset;

@@ -38,6 +38,7 @@ leat_sim = executable(
   'oracle.c',
   'oracle_clients.c',
   'oracle_coordinators.c',
+  'oracle_deletions.c',
   'oracle_end.c',
   'oracle_keys.c',
   'oracle_losses.c',

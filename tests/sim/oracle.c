@@ -269,8 +269,11 @@ static void add_batch(struct oracle *o, struct sim_partition *p, struct sim_brok
 {
     struct replica *r = &p->replicas[b->number];
     struct entry e = entry_of(batch);
-    const struct entry *before;
+    const struct entry *before = seen_at(&p->seen, e.base, e.epoch);
+    const int64_t seen_ms = before != NULL ? before->time_ms : oracle_wall_ms(o);
 
+    if (e.time_ms > seen_ms)
+        e.time_ms = seen_ms;
     if (p->compacted)
         look_into(o, p, r, &e, data);
     else if (o->swarm->http && p->topic >= 0)
@@ -481,12 +484,6 @@ static void watch(struct oracle *o, struct sim_partition *p, struct sim_broker *
                          "%s: broker %d cuts its log at %" PRId64
                          ", below its watermark %" PRId64,
                          oracle_name(p), b->number + 1, log_end(log), r->watermark);
-    if (p->topic >= 0 && log_start(log) > o->trimmed[p->topic][p->id.partition])
-        oracle_violation(o, "S15",
-                         "%s: broker %d's log begins at %" PRId64
-                         ", but only what is before %" PRId64 " was to go",
-                         oracle_name(p), b->number + 1, log_start(log),
-                         o->trimmed[p->topic][p->id.partition]);
     if (r->life != b->lives || log_start(log) != r->start)
         oracle_note_evictions(p, log);
     r->life = b->lives;
@@ -500,6 +497,7 @@ static void watch(struct oracle *o, struct sim_partition *p, struct sim_broker *
     if (r->compared > r->watermark)
         r->compared = r->watermark;
     compare(o, p, b);
+    oracle_check_start(o, p, b);
     if (o->amid)
         return;
     if (watermark > r->judged && role == ROLE_LEADER && counts(p, sim_id(b->number)))
@@ -615,6 +613,7 @@ static void look_at(struct oracle *o, struct sim_broker *b, struct node *n, bool
     const struct image *image = node_image(n);
     struct topic *topic;
 
+    oracle_follow_deletions(o, image);
     for (size_t i = 0; (topic = map_next(&image->by_id, &i)) != NULL;)
         /* Nobody writes to the crowd: there is news of it only with the metadata. */
         for (int32_t j = learned || topic->name[0] != 'c' ? 0 : topic->partition_count;
@@ -649,6 +648,7 @@ static void look_at(struct oracle *o, struct sim_broker *b, struct node *n, bool
 
 void oracle_turned(struct oracle *o, struct sim_broker *b)
 {
+    oracle_note_clock(o, b);
     oracle_follow_coordinators(o, b);
     for (int64_t i = 0; i < o->swarm->shards; i++) {
         struct node *n = b->shards[i].node;

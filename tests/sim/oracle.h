@@ -43,12 +43,21 @@ void oracle_acked(struct oracle *o, struct uuid topic, int32_t partition, int64_
 /* A consumer got these batches, asking for `from`. */
 void oracle_consumed(struct oracle *o, struct uuid topic, int32_t partition, int64_t from,
                      struct bytes batches);
-/* An operator wants the topic gone: whatever was called t<topic> until now, or will be
- * while the request is under way, holds no promise any more. */
-void oracle_topic_removed(struct oracle *o, int topic);
+
+enum retention_kind { RETENTION_BY_AGE, RETENTION_BY_SIZE, RETENTION_KINDS };
+
+/* In ms or bytes. Requests may arrive late, so the lowest limit counts from now on. */
+void oracle_retention_requested(struct oracle *o, int topic, enum retention_kind kind,
+                                int64_t limit);
 /* Somebody wants the records before `upto` gone. */
 void oracle_trimmed(struct oracle *o, int topic, int32_t partition, int64_t upto);
-bool oracle_may_go(const struct oracle *o, int topic); /* ever since */
+/* This excuses nothing until a broker has applied the deletion. */
+void oracle_deletion_requested(struct oracle *o, int topic);
+/* Any topic with the name t<topic>, or the one with this id. */
+bool oracle_was_deleted(struct oracle *o, int topic);
+bool oracle_id_is_deleted(struct oracle *o, int topic, struct uuid id);
+/* No running broker knows another topic by this name. */
+bool oracle_id_is_current(struct oracle *o, int topic, struct uuid id);
 
 /* A consumer that has read records of this epoch is told that they are in the log up to
  * here only: true if an unclean election has taken them. */

@@ -169,25 +169,3 @@ int32_t oracle_epoch_before(struct oracle *o, struct uuid topic, int32_t partiti
 
     return e != NULL ? e->epoch : 0;
 }
-
-void oracle_topic_removed(struct oracle *o, int topic)
-{
-    struct sim_partition *p;
-
-    for (size_t i = 0; (p = map_next(&o->partitions, &i)) != NULL;)
-        if (p->topic == topic)
-            p->removed = true;
-    o->may_go[topic] = true;
-    note(o->world, 0, "topic may go", topic, 0, 0);
-}
-
-void oracle_trimmed(struct oracle *o, int topic, int32_t partition, int64_t upto)
-{
-    if (o->trimmed[topic][partition] < upto)
-        o->trimmed[topic][partition] = upto;
-}
-
-bool oracle_may_go(const struct oracle *o, int topic)
-{
-    return o->may_go[topic];
-}

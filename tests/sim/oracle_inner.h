@@ -53,8 +53,9 @@ struct loss {
 
 struct sim_partition {
     struct log_id id;
-    int topic; /* t<n>; -1: another one */
-    bool removed;
+    int topic;       /* t<n>; -1: another one */
+    int64_t expired; /* a replica has rightly applied retention up to here */
+    bool removed;    /* a broker has applied the deletion of its topic */
     bool compacted;
     bool is_mqtt;
     struct key_state newest[SIM_KEYS]; /* committed */
@@ -108,9 +109,14 @@ struct oracle {
     struct sim_partition *recent[RECENT];    /* some of them, found sooner */
     int64_t looked[BROKERS_MAX][SIM_SHARDS]; /* applied metadata */
     struct promise *promises;
-    /* Nothing else may be given up, by topic and partition, whatever becomes of them. */
+    /* By the number in a topic's name: */
     int64_t trimmed[10][32];
-    bool may_go[10];   /* topics that somebody wanted removed */
+    int64_t retention[10][RETENTION_KINDS]; /* 0: none */
+    bool is_deletion_requested[10], was_deleted[10];
+    int64_t deletions_applied; /* the newest metadata that was searched for them */
+    struct clock_skew {
+        int64_t least_ms, most_ms; /* of a wall clock against the true time, ever */
+    } skews[BROKERS_MAX];
     moment voter_gone; /* by then the removal of a voter has arrived, or never will */
     bool wiped[BROKERS_MAX]; /* the metadata does not know its new disk yet */
     struct sim_partition *metadata;
@@ -151,6 +157,17 @@ bool is_excused(const struct replica *r);
 
 struct sim_partition *oracle_partition(struct oracle *o, struct uuid topic,
                                        int32_t number);
+
+/* ---- oracle_deletions.c ---- */
+
+int64_t oracle_wall_ms(const struct oracle *o); /* the true time */
+void oracle_note_clock(struct oracle *o, const struct sim_broker *b);
+/* After the replica's new batches were read. */
+void oracle_check_start(struct oracle *o, struct sim_partition *p,
+                        const struct sim_broker *b);
+/* A trim or retention may have deleted the records before this offset, and no others. */
+int64_t oracle_deleted_before(const struct oracle *o, const struct sim_partition *p);
+void oracle_follow_deletions(struct oracle *o, const struct image *image);
 
 /* ---- oracle_producers.c ---- */
 

@@ -16,6 +16,7 @@ struct packet {
     bool is_acknowledged, has_stored_copy;       /* of an original */
     bool is_accepted, is_due, is_excused;        /* of a will */
     int64_t end;                                 /* behind its record; 0: not committed */
+    const struct sim_partition *partition;       /* of its record */
     int previous, previous_retained;             /* the records of its name before it */
     int got[DEVICES_MAX], got_live[DEVICES_MAX]; /* the session that has received it */
 };
@@ -49,7 +50,7 @@ static int name_topic(int name)
     return name / DEVICE_FILTERS % DEVICE_TOPICS;
 }
 
-/* Records of the other clients' topic may be gone, or a name may have moved to a new
+/* Offsets of the other clients' topic may repeat, or a name may have moved to a new
  * partition. */
 static bool oracle_has_changed_shared_topic(struct oracle *o)
 {
@@ -57,8 +58,8 @@ static bool oracle_has_changed_shared_topic(struct oracle *o)
     const struct sim_partition *p;
 
     for (size_t i = 0; topic >= 0 && (p = map_next(&o->partitions, &i)) != NULL;)
-        if (p->topic == topic && (o->may_go[topic] || p->loss_count > 0 ||
-                                  o->trimmed[topic][p->id.partition] > 0 ||
+        if (p->topic == topic && (p->removed || p->loss_count > 0 ||
+
                                   p->id.partition >= o->swarm->partitions))
             return true;
     return false;
@@ -67,6 +68,15 @@ static bool oracle_has_changed_shared_topic(struct oracle *o)
 static bool ledger_is_excused(const struct mqtt_ledger *l, int name)
 {
     return l->is_shared_topic_excused && name_topic(name) == 1;
+}
+
+/* The device's session has received it, or a trim or retention may have deleted it. */
+static bool ledger_is_settled(const struct mqtt_ledger *l, int packet, int device)
+{
+    const struct packet *p = &l->packets[packet];
+
+    return p->got[device] == l->subscribers[device].session ||
+           p->end <= oracle_deleted_before(l->oracle, p->partition);
 }
 
 static void ledger_update_excuse(struct mqtt_ledger *l)
@@ -122,7 +132,7 @@ static void ledger_check_receipt(struct mqtt_ledger *l, const struct receipt *r)
     struct packet *p = &l->packets[r->packet];
     const int required = ledger_required_before(l, r);
 
-    if (required > 0 && l->packets[required].got[r->device] != s->session)
+    if (required > 0 && !ledger_is_settled(l, required, r->device))
         oracle_violation(l->oracle, "Q3",
                          "device %d gets packet %d without %d, which is stored before it",
                          r->device, r->packet, required);
@@ -205,13 +215,14 @@ static void ledger_check_order(struct mqtt_ledger *l, int number, int32_t partit
     *newest = sent->connection;
 }
 
-static void ledger_store(struct mqtt_ledger *l, int32_t partition, const struct record *r)
+static void ledger_store(struct mqtt_ledger *l, const struct sim_partition *in,
+                         const struct record *r)
 {
     const int number = ledger_identify(l, r->key, r->value, "Q2");
     struct packet *p = &l->packets[number];
     struct packet *original = &l->packets[p->sent.original];
 
-    note(l->oracle->world, 0, "packet stored", number, partition, r->offset);
+    note(l->oracle->world, 0, "packet stored", number, in->id.partition, r->offset);
     if (ledger_is_excused(l, p->sent.name))
         return;
     if (p->end > 0 || (p->sent.qos == 2 && original->has_stored_copy))
@@ -220,7 +231,8 @@ static void ledger_store(struct mqtt_ledger *l, int32_t partition, const struct 
                          ", as %d",
                          p->sent.device, p->sent.is_will ? "will" : "packet",
                          p->sent.original, p->sent.qos, r->offset, number);
-    ledger_check_order(l, number, partition);
+    ledger_check_order(l, number, in->id.partition);
+    p->partition = in;
     original->has_stored_copy = true;
     p->end = r->offset + 1;
     p->previous = l->newest[p->sent.name];
@@ -253,7 +265,7 @@ void oracle_mqtt_committed(struct oracle *o, const struct sim_partition *p,
     ledger_update_excuse(o->mqtt);
     CHECK(!iterate_begin(&it, batch, batch.len));
     while (iterate_next(&it, &r) == STATUS_OK)
-        ledger_store(o->mqtt, p->id.partition, &r);
+        ledger_store(o->mqtt, p, &r);
     iterate_end(&it);
 }
 
@@ -321,7 +333,7 @@ static bool ledger_is_delivered(const struct mqtt_ledger *l, int device,
         const int retained = l->newest_retained[name];
 
         if (from > 0 && retained > 0 && !ledger_is_excused(l, name) &&
-            l->packets[retained].got[device] != s->session)
+            !ledger_is_settled(l, retained, device))
             return snprintf(why, 200, "Q3 device %d lacks the retained packet %d", device,
                             retained) < 0;
     }
@@ -330,7 +342,7 @@ static bool ledger_is_delivered(const struct mqtt_ledger *l, int device,
         const int from = s->owed_from[p->sent.name % DEVICE_FILTERS];
 
         if (from > 0 && i >= from && !ledger_is_excused(l, p->sent.name) && p->end > 0 &&
-            p->got[device] != s->session)
+            !ledger_is_settled(l, i, device))
             return snprintf(why, 200, "Q3 device %d lacks packet %d", device, i) < 0;
     }
     return true;

@@ -67,7 +67,7 @@ static bool view_may_lack(const struct oracle *o, const struct sim_partition *p,
 {
     if (entry_is_marker(e) || (p->compacted && keys_is_obsolete(p, e, offset)))
         return true;
-    if (offset < o->trimmed[p->topic][v->partition] &&
+    if (offset < oracle_deleted_before(o, p) &&
         (offset < v->skipped_to || v->capacity == 0))
         return true;
     return (v->read_committed || p->compacted) && e->kind == ENTRY_TRANSACTIONAL &&

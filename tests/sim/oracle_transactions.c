@@ -99,7 +99,7 @@ static void oracle_count_input(struct oracle *o, const struct sim_transaction *t
 {
     struct sim_transactional_id *id = &o->ids[t->id];
 
-    if (t->input_from != id->input_end && !o->may_go[0])
+    if (t->input_from != id->input_end && !oracle_was_deleted(o, 0))
         oracle_violation(o, "T9",
                          "transaction %" PRId64 " of %s commits output for %" PRId64
                          "..%" PRId64 ", after output for all before %" PRId64,

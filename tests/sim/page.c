@@ -16,7 +16,7 @@ static void step_later(struct page *g, moment in)
 /* The offset may be one of a topic that had this name before. */
 static bool may_be_misled(const struct page *g)
 {
-    return g->is_told && oracle_may_go(g->client->town->oracle, g->topic);
+    return g->is_told && oracle_was_deleted(g->client->town->oracle, g->topic);
 }
 
 static void begin_anew(struct page *g)
