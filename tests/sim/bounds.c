@@ -10,7 +10,7 @@
 /* Requests that a broker has at a time from each party besides batches: long polls,
  * heartbeats, and those that somebody gave up and it does not know of yet. */
 enum { REQUESTS_MAX = 16 };
-enum { WAITING_BUFFERS = 4, DOOR_MS_MAX = 3000 };
+enum { WAITING_BUFFERS = 4, REST_WAIT_MS = 1000 };
 /* How often a batch is sent again while a broker stands still, to arrive all at once. */
 enum { TRIES_MAX = 16 };
 
@@ -23,16 +23,67 @@ static void judge(struct oracle *o, const struct sim_broker *b, const char *what
                          b->number + 1, has, what, most);
 }
 
-/* Whoever holds memory, requests come in, and what clients hold stays within one message
- * of what they may, besides the first bytes of those that wait for the rest, and one
- * answer that has waited for long. */
-static void judge_door(struct oracle *o, const struct sim_broker *b, const struct door *d)
+/* Only the account knows the node's own waits. */
+static void bounds_judge_waits(struct oracle *o, const struct sim_broker *b,
+                               int64_t most_ms)
 {
-    judge(o, b, "bytes of requests and answers", door_clients_hold(d),
-          d->intake.limit + d->intake.frame_max + d->intake.begun_count * SEAT_FIRST +
-              d->intake.apart_bytes);
-    judge(o, b, "ms that a request waited at the door",
-          (uint64_t)door_longest_wait(d, sim_broker_now(b).mono_ms), DOOR_MS_MAX);
+    const struct reservation *first = TAILQ_FIRST(&b->memory->waits);
+    const int64_t now_ms = sim_broker_now(b).mono_ms;
+    int64_t since_ms = memory_oldest_wait_ms(b->memory->account);
+
+    if (first != NULL && first->since_ms < since_ms)
+        since_ms = first->since_ms;
+    if (since_ms < now_ms - most_ms)
+        oracle_violation(o, "L8",
+                         "broker %d: a wait for memory has lasted %" PRId64 " ms",
+                         b->number + 1, now_ms - since_ms);
+}
+
+static void bounds_judge_memory(struct oracle *o, const struct sim_broker *b)
+{
+    struct sim_memory *m = b->memory;
+    const uint64_t limit = memory_account_plan(m->account)->limit;
+    size_t total = 0;
+
+    for (enum memory_class kind = 0; kind < MEMORY_CLASSES; kind++) {
+        const size_t held = sim_memory_held(m, kind);
+
+        if (held < m->held[kind])
+            oracle_violation(o, "S26", "broker %d has granted %zu bytes, and counts %zu",
+                             b->number + 1, m->held[kind], held);
+        if (held == m->held[kind])
+            m->idle_ms[kind] = sim_broker_now(b).mono_ms;
+        total += held;
+    }
+    if (total - m->unqueued > limit)
+        oracle_violation(o, "S26", "broker %d has reserved %zu bytes of %" PRIu64,
+                         b->number + 1, total - m->unqueued, limit);
+    bounds_judge_waits(o, b, b->stopping ? 0 : MEMORY_WAIT_MS);
+}
+
+/* The node's own holds. Those of hogs outlast a stop. */
+static void bounds_expect_returned(struct oracle *o, const struct sim_broker *b,
+                                   enum memory_class kind, const char *when)
+{
+    const size_t bytes = sim_memory_held(b->memory, kind) - b->memory->held[kind];
+
+    if (bytes > 0)
+        oracle_violation(o, "S28", "broker %d holds %zu bytes of class %d %s",
+                         b->number + 1, bytes, (int)kind, when);
+}
+
+void bounds_judge_rest(struct oracle *o, const struct sim_broker *b, int64_t rest_ms)
+{
+    bounds_judge_waits(o, b, REST_WAIT_MS);
+    for (enum memory_class kind = 0; kind < MEMORY_CLASSES; kind++)
+        if (b->memory->idle_ms[kind] < sim_broker_now(b).mono_ms - rest_ms)
+            bounds_expect_returned(o, b, kind, "at rest");
+}
+
+void bounds_judge_closed(struct oracle *o, const struct sim_broker *b)
+{
+    for (enum memory_class kind = 0; kind < MEMORY_CLASSES; kind++)
+        bounds_expect_returned(o, b, kind, "after its stop");
 }
 
 /* What the segments have not taken yet stays in memory as well as in the journal, so the
@@ -62,13 +113,15 @@ void bounds_judge(struct oracle *o, const struct sim_broker *b)
                             3 * swarm_transactional_ids(s) + 1;
     const int64_t batches =
         (s->producers + s->careless) * TOPICS_MAX * swarm_lanes(s) * s->window;
+    unsigned requests = b->in_server;
 
-    if (b->world->event_count % 16 != 0)
+    bounds_judge_memory(o, b);
+    if (b->world->event_count % 16 != 0) /* the rest changes slowly */
         return;
     for (int64_t i = 0; i < s->shards; i++) {
         judge_shard(o, b, b->shards[i].node);
-        judge_door(o, b, &b->shards[i].door);
+        requests -= door_waiting_responses(&b->shards[i].door);
     }
-    judge(o, b, "requests", b->in_server,
+    judge(o, b, "requests", requests,
           (uint64_t)(parties * REQUESTS_MAX + batches * TRIES_MAX));
 }

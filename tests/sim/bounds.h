@@ -1,11 +1,15 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * What a broker may hold at any moment, whatever goes wrong around it (S18): memory for
- * its newest records and for reads from its disk, journal files, requests. */
+ * What a broker may hold, whatever goes wrong around it: its newest records, journal
+ * files and requests (S18), and reservations of memory (S26 to S28, L8). */
 #pragma once
 
 #include "tests/sim/broker.h"
 #include "tests/sim/oracle.h"
 
-/* Every now and then: what has grown too large stays so for a while. */
+/* After each turn. */
 void bounds_judge(struct oracle *o, const struct sim_broker *b);
+/* Clients have only polled for at least `rest_ms`. */
+void bounds_judge_rest(struct oracle *o, const struct sim_broker *b, int64_t rest_ms);
+/* After an orderly stop. */
+void bounds_judge_closed(struct oracle *o, const struct sim_broker *b);

@@ -242,10 +242,12 @@ static void sleep_well(struct sim_broker *b)
     for (int64_t i = 0; i < b->swarm->shards; i++)
         if (node_deadline(b->shards[i].node) < deadline)
             deadline = node_deadline(b->shards[i].node);
-    for (int64_t i = 0; i < b->swarm->shards; i++)
-        if (intake_is_short(&b->shards[i].door.intake) &&
-            deadline > sim_broker_now(b).mono_ms + CLAIM_LOOK_MS)
-            deadline = sim_broker_now(b).mono_ms + CLAIM_LOOK_MS;
+    for (int64_t i = 0; i < b->swarm->shards; i++) {
+        const int64_t due_ms =
+            memory_deadline(node_memory(b->shards[i].node), sim_broker_now(b).mono_ms);
+
+        deadline = due_ms < deadline ? due_ms : deadline;
+    }
     if (deadline < INT64_MAX / 4) {
         moment at = moment_of(b, deadline);
 
@@ -301,8 +303,6 @@ static void turn(struct sim_broker *b)
     for (int64_t i = 0; i < b->swarm->shards; i++) {
         node_tick(b->shards[i].node, now);
         door_turn(&b->shards[i].door, now.mono_ms);
-        if (simdisk_held(b->disk) > 0 || simdisk_behaviour(b->disk)->descriptors_max > 0)
-            door_note_blocked_disk(&b->shards[i].door, now.mono_ms);
         sim_shard_end_turn(&b->shards[i], now);
     }
 }
@@ -420,17 +420,9 @@ static size_t first_voters(const struct sim_broker *b, struct voter *voters)
     return b->swarm->brokers == 1 ? 0 : (size_t)b->swarm->voters;
 }
 
-/* Appends and reads for HTTP clients wait for memory as early as a budget can make them.
- */
-static struct memory_budget *tight_budget(struct sim_broker *b)
+static void sim_broker_on_memory(void *ctx)
 {
-    b->memory = (struct memory_budget){.plan = *memory_budget_plan(NULL),
-                                       .reported = b->reported};
-    b->memory.plan.limit = b->memory.plan.state_max = INT64_MAX;
-    b->memory.plan.batches =
-        3 * (uint64_t)config_number(b->config, CONFIG_HOT_BYTES) + JOURNAL_BUFFER;
-    b->memory.plan.cache = 64 * 1024;
-    return &b->memory;
+    wake_soon(ctx);
 }
 
 static enum status open_nodes(struct sim_broker *b, bool doubtful, char why[static 256])
@@ -460,7 +452,7 @@ static enum status open_nodes(struct sim_broker *b, bool doubtful, char why[stat
             .bulk_bytes =
                 b->swarm->bulk_bytes > 0 ? (uint64_t)b->swarm->bulk_bytes : bulk_bytes,
             .seed = seed,
-            .memory = seed % 3 == 0 ? tight_budget(b) : NULL,
+            .memory = b->memory->account,
             .disk = simdisk_disk(b->disk),
             .wire = &s->wire,
             .metrics = s->metrics = must_zalloc(sizeof *s->metrics),
@@ -477,8 +469,10 @@ static enum status open_nodes(struct sim_broker *b, bool doubtful, char why[stat
         at->port = (uint16_t)(9001 + b->number);
         o.listeners.count = 1;
         s->wire = (struct wire){answer, post, call, allow, true};
-        s->door.admit = admit;
-        door_open(&s->door, b->config);
+        s->door = (struct door){
+            .net = b->net, .memory = b->memory, .shard = (unsigned)i, .admit = admit};
+        door_open(&s->door);
+        memory_set_wake(memory_account_shard(o.memory, o.shard), sim_broker_on_memory, b);
         s->owner = b;
         s->inbox = NULL;
         s->inbox_last = &s->inbox;
@@ -624,8 +618,10 @@ static void sim_broker_drain(struct sim_broker *b, struct instant now)
             quiet = 0;
         if (b->hooks->serves != NULL)
             b->hooks->serves(b->hooks->ctx, b, now);
-        for (int64_t i = 0; i < b->swarm->shards; i++)
+        for (int64_t i = 0; i < b->swarm->shards; i++) {
+            door_turn(&b->shards[i].door, now.mono_ms);
             sim_shard_end_turn(&b->shards[i], now);
+        }
     }
 }
 
@@ -649,7 +645,7 @@ static void stop_shards(struct sim_broker *b)
     simdisk_behaviour(b->disk)->descriptors_max = 0;
     for (int64_t i = 0; i < b->swarm->shards; i++) {
         node_stop(b->shards[i].node, now);
-        door_close(&b->shards[i].door);
+        door_close(&b->shards[i].door, now.mono_ms);
     }
     sim_broker_drain(b, now);
     for (int steps = sim_broker_stop_steps(b); steps > 0 && !b->failed; steps--) {
@@ -682,6 +678,8 @@ static void close_down(struct sim_broker *b)
                      rpc_api_row((uint16_t)api)->name);
             b->hooks->broken(b->hooks->ctx, b, why);
         }
+    if (b->hooks->closed != NULL)
+        b->hooks->closed(b->hooks->ctx, b);
     b->orderly_stops = clean ? b->orderly_stops + 1 : 0;
     note(b->world, b->number + 1, "stopped", b->lives, clean, 0);
     b->ambushed = false;

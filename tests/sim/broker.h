@@ -9,7 +9,6 @@
  * depends on whether the process died or the power went. */
 #pragma once
 
-#include "broker/core/shard/memory_budget.h"
 #include "broker/core/shard/metrics.h"
 #include "broker/core/shard/node_state.h"
 #include "tests/sim/door.h"
@@ -47,12 +46,13 @@ struct broker_hooks {
     void (*started)(void *ctx, struct sim_broker *b);
     void (*wiped)(void *ctx, struct sim_broker *b);
     void (*broken)(void *ctx, struct sim_broker *b, const char *why); /* a violation */
-    /* These three may be NULL. */
+    /* These may be NULL. */
     void (*starting)(void *ctx, struct sim_broker *b);
     void (*logged)(void *ctx, struct sim_broker *b, int level, const char *event,
                    const char *text);
     /* In each turn, also while it stops: connections that keep a state do their work. */
     void (*serves)(void *ctx, struct sim_broker *b, struct instant now);
+    void (*closed)(void *ctx, struct sim_broker *b); /* its nodes, in an orderly stop */
     void *ctx;
 };
 
@@ -71,8 +71,7 @@ struct sim_broker {
     enum broker_life life;
     unsigned lives;
     struct config *config;
-    struct memory_budget memory; /* only its plan; it takes no samples */
-    _Atomic uint64_t reported[SIM_SHARDS][MEMORY_ROW];
+    struct sim_memory *memory;
     struct sim_shard shards[SIM_SHARDS];
     struct event turn, disk_ready, comeback, leave_over;
     struct volume_limits volume;
@@ -97,7 +96,7 @@ struct sim_broker {
 };
 
 void sim_broker_init(struct sim_broker *b, uint64_t seed);
-/* Sets `config`, for its next start. */
+/* Sets `config` and `memory`, for its next start. */
 void sim_broker_configure(struct sim_broker *b);
 /* From the disk as it is. */
 void sim_broker_start(struct sim_broker *b);

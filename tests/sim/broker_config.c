@@ -46,6 +46,26 @@ static void configure_mqtt(const struct swarm *s, struct config *c)
         rules[swarm_mqtt_topic(s) + 1];
 }
 
+/* The journal's buffers cannot be scaled down, so the store's share lies outside a small
+ * limit. It is then the smallest with which appends work. */
+static struct memory_plan configure_memory(const struct swarm *s, const struct config *c)
+{
+    const uint64_t limit = (uint64_t)(s->memory_kb > 0 ? s->memory_kb : 4 << 20) << 10;
+    struct memory_plan plan = memory_plan_make(
+        limit, (unsigned)s->shards, (uint64_t)config_number(c, CONFIG_HOT_BYTES));
+
+    if (s->memory_kb == 0)
+        return plan;
+    plan.pool += plan.batches * plan.shards;
+    if (s->small_bytes > 0) {
+        plan.small = (uint64_t)s->small_bytes;
+        plan.medium = plan.small * MEMORY_MEDIUM_BYTES / MEMORY_SMALL_BYTES;
+    }
+    if (s->requests_kb > 0)
+        plan.requests = (uint64_t)s->requests_kb << 10;
+    return plan;
+}
+
 void sim_broker_configure(struct sim_broker *b)
 {
     const struct swarm *s = b->swarm;
@@ -59,7 +79,6 @@ void sim_broker_configure(struct sim_broker *b)
     set_number(c, CONFIG_HOT_BYTES, (s->hot_kb > 0 ? s->hot_kb : 4096) << 10);
     if (s->map_bytes > 0)
         set_number(c, CONFIG_COMPACT_BYTES, s->map_bytes);
-    set_number(c, CONFIG_MEMORY_REQUESTS, 2 << 20);
     set_number(c, CONFIG_FRAME_BYTES_MAX, 1 << 20);
     set_number(c, CONFIG_DISK_RESERVE, 1 << 20);
     /* The groups' topic wants two in sync, even where a broker is absent or a disk lost.
@@ -84,4 +103,5 @@ void sim_broker_configure(struct sim_broker *b)
     if (b->has_forgotten_retention)
         set_topic_default(c, "retention.ms", "1000");
     b->config = c;
+    b->memory = sim_memory_new(configure_memory(s, c));
 }

@@ -132,7 +132,8 @@ static void simplify(struct run_options *o, const struct run_result *same)
         "straggle=0",      "short_io=0",   "list_errors=0", "page_cache=0",
         "ruin=0",          "laggard=0",    "restarts=0",    "scatter=0",
         "transactions=0",  "rivals=0",     "late=0",        "kafka=0",
-        "http=0",          "pipeline=0",   "txn_members=0",
+        "http=0",          "pipeline=0",   "txn_members=0", "hogs=0",
+        "memory_kb=0",
     };
 
     for (size_t i = 0; i < sizeof words / sizeof *words; i++) {

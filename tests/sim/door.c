@@ -1,53 +1,177 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "tests/sim/door.h"
 
-#include "broker/core/settings/config.h"
+#include "proto/base/amount.h"
 #include "proto/base/check.h"
+#include "proto/base/mark.h"
 #include "proto/base/memory.h"
 #include "proto/rpc/frame.h"
+#include "storage/disk/disk.h"
 
 #include <stdlib.h>
 
 struct visit {
+    struct door *door;
     struct request *request;
-    struct seat seat;
-    struct claim claim; /* for the request, then for its answer */
+    struct reservation input, output;
     struct allowance *allowance;
-    size_t bytes;
-    bool inside;
     TAILQ_ENTRY(visit) link;
 };
 
-void door_open(struct door *d, const struct config *c)
+void door_open(struct door *d)
 {
-    struct visit *v;
-
-    while (d->visits.tqh_last != NULL && (v = TAILQ_FIRST(&d->visits)) != NULL) {
-        TAILQ_REMOVE(&d->visits, v, link);
-        free(v);
-    }
-    TAILQ_INIT(&d->visits);
-    d->blocked_ms = 0;
-    intake_init(&d->intake, (size_t)config_number(c, CONFIG_MEMORY_REQUESTS),
-                (size_t)config_number(c, CONFIG_FRAME_BYTES_MAX));
+    TAILQ_INIT(&d->queued);
+    TAILQ_INIT(&d->admitted);
 }
 
 static struct visit *visit_of(const struct door *d, const struct request *r)
 {
     struct visit *v;
 
-    TAILQ_FOREACH (v, &d->visits, link)
+    TAILQ_FOREACH (v, &d->admitted, link)
         if (v->request == r)
             return v;
     CHECK(false); /* it came in here */
 }
 
-static void come_in(struct door *d, struct visit *v)
+static void visit_free(struct visits *list, struct visit *v)
 {
-    intake_hold(&d->intake, &v->seat, v->bytes);
-    intake_drop(&d->intake, &v->claim);
-    intake_finished(&v->seat, v->bytes);
-    v->inside = true;
+    reservation_return(&v->input);
+    reservation_return(&v->output);
+    TAILQ_REMOVE(list, v, link);
+    free(v);
+}
+
+static void door_mark_lane(const struct reservation *r)
+{
+    const struct memory_plan *plan = memory_account_plan(r->memory->account);
+
+    if (r->wait.least <= plan->small)
+        MARK("a small item waits for memory");
+    else if (r->wait.least <= plan->medium)
+        MARK("a medium item waits for memory");
+    else
+        MARK("a large item waits for memory");
+}
+
+/* ---- responses ---- */
+
+static void visit_on_output(struct reservation *output)
+{
+    const struct visit *v = container_of(output, struct visit, output);
+    struct allowance *a = v->allowance;
+
+    if (output->bytes == 0 && !v->door->is_closed)
+        MARK("a response's wait for memory expires");
+    a->bytes = output->bytes;
+    a->ready(a);
+}
+
+static void visit_reserve_output(struct visit *v, size_t least, int64_t now_ms)
+{
+    if (v->request->peer >= 0) {
+        reservation_charge(&v->output, v->allowance->most);
+    } else if (!reservation_ask(&v->output, least, v->allowance->most, now_ms)) {
+        door_mark_lane(&v->output);
+        switch (net_protocol_of(v->request)) {
+        case NET_NATIVE: MARK("a native response waits for memory"); break;
+        case NET_KAFKA: MARK("a Kafka response waits for memory"); break;
+        case NET_HTTP: MARK("an HTTP response waits for memory"); break;
+        }
+    }
+}
+
+bool door_allow(struct door *d, struct allowance *a, int64_t now_ms)
+{
+    struct visit *v = visit_of(d, a->request);
+    const size_t least = amount_max(amount_min(a->least, a->most), 1);
+
+    v->allowance = a;
+    if (a->most == 0)
+        reservation_return(&v->output);
+    else if (!v->output.is_waiting && v->output.bytes < least)
+        visit_reserve_output(v, least, now_ms);
+    if (v->output.bytes == 0) /* a read that only waits must not fill a lane */
+        reservation_charge(&v->input, v->input.bytes);
+    if (a->most > 0)
+        a->bytes = v->output.bytes;
+    return !v->output.is_waiting;
+}
+
+/* Only records have a buffer, except in HTTP's body. Lent ones stay in their file. */
+static size_t door_response_bytes(struct request *r)
+{
+    enum { HTTP_ENVELOPE_BYTES = 4096 }; /* the cursor and notices, or an error */
+    size_t bytes = 0;
+
+    if (net_protocol_of(r) == NET_HTTP)
+        return r->slice_count > 0 ? amount_minus(r->slices[1].len, HTTP_ENVELOPE_BYTES)
+                                  : 0;
+    for (size_t i = 0; i < r->slice_count; i++)
+        if (r->slices[i].buf != NULL && !disk_is_lent(&r->slices[i]))
+            bytes += r->slices[i].len;
+    return bytes;
+}
+
+void door_leave(struct door *d, struct request *r)
+{
+    struct visit *v = visit_of(d, r);
+
+    if (r->peer < 0 && door_response_bytes(r) > v->output.bytes) {
+        d->memory->excess_response = door_response_bytes(r);
+        d->memory->excess_reservation = v->output.bytes;
+    }
+    visit_free(&d->admitted, v);
+}
+
+unsigned door_waiting_responses(const struct door *d)
+{
+    const struct visit *v;
+    unsigned count = 0;
+
+    TAILQ_FOREACH (v, &d->admitted, link)
+        count += v->output.is_waiting;
+    return count;
+}
+
+/* ---- requests ---- */
+
+static bool visit_is_next(const struct door *d, const struct visit *v)
+{
+    const struct visit *first = TAILQ_FIRST(&d->queued);
+
+    while (net_connection_of(first->request) != net_connection_of(v->request))
+        first = TAILQ_NEXT(first, link);
+    return first == v;
+}
+
+static void visit_reserve_input(struct visit *v, int64_t now_ms)
+{
+    struct request *r = v->request;
+    const size_t bytes = FRAME_HEAD +
+                         (r->header != NULL ? rpc_packed_size(r->header) : 0) +
+                         r->payload.len;
+
+    if (r->peer >= 0) {
+        reservation_charge(&v->input, bytes);
+    } else if (!reservation_ask(&v->input, bytes, bytes, now_ms)) {
+        door_mark_lane(&v->input);
+        switch (net_protocol_of(r)) {
+        case NET_NATIVE: MARK("a native request waits for memory"); break;
+        case NET_KAFKA: MARK("a Kafka request waits for memory"); break;
+        case NET_HTTP: MARK("an HTTP request waits for memory"); break;
+        }
+    }
+}
+
+static void door_try_admit(struct door *d, struct visit *v, int64_t now_ms)
+{
+    if (v->input.bytes == 0 && !v->input.is_waiting && visit_is_next(d, v))
+        visit_reserve_input(v, now_ms);
+    if (v->input.bytes == 0)
+        return;
+    TAILQ_REMOVE(&d->queued, v, link);
+    TAILQ_INSERT_HEAD(&d->admitted, v, link);
     d->admit(d, v->request);
 }
 
@@ -55,113 +179,39 @@ void door_arrive(struct door *d, struct request *r, int64_t now_ms)
 {
     struct visit *v = must_zalloc(sizeof *v);
 
+    v->door = d;
     v->request = r;
-    v->bytes = FRAME_HEAD + (r->header != NULL ? rpc_packed_size(r->header) : 0) +
-               r->payload.len;
-    v->seat.first = r->peer >= 0;
-    v->claim.seat = &v->seat;
-    TAILQ_INSERT_TAIL(&d->visits, v, link);
-    if (intake_claim(&d->intake, &v->claim, v->bytes, v->bytes, now_ms))
-        come_in(d, v);
+    v->input = reservation_of(d->memory, d->shard, MEMORY_INPUT, NULL);
+    v->output = reservation_of(d->memory, d->shard, MEMORY_OUTPUT, visit_on_output);
+    TAILQ_INSERT_TAIL(&d->queued, v, link);
+    door_try_admit(d, v, now_ms);
 }
 
-void door_leave(struct door *d, struct request *r)
+static void door_drop(struct door *d, struct visit *v)
 {
-    struct visit *v = visit_of(d, r);
-
-    intake_drop(&d->intake, &v->claim);
-    intake_hold(&d->intake, &v->seat, 0);
-    TAILQ_REMOVE(&d->visits, v, link);
-    free(v);
-}
-
-bool door_allow(struct door *d, struct allowance *a, int64_t now_ms)
-{
-    struct visit *v = visit_of(d, a->request);
-
-    if (a->most == 0) {
-        intake_drop(&d->intake, &v->claim);
-        return true;
-    }
-    v->allowance = a;
-    if (!intake_claim(&d->intake, &v->claim, a->least, a->most, now_ms))
-        return false;
-    a->bytes = v->claim.bytes;
-    a->share = v->claim.bytes_max;
-    return true;
-}
-
-static void go_on(struct door *d, const struct claim *c)
-{
-    struct visit *v;
-
-    TAILQ_FOREACH (v, &d->visits, link)
-        if (&v->claim == c)
-            break;
-    if (v == NULL)
-        return; /* a hog's: it looks by itself */
-    if (!v->inside) {
-        come_in(d, v);
-        return;
-    }
-    v->allowance->bytes = c->bytes;
-    v->allowance->ready(v->allowance);
+    v->request->status = STATUS_CLOSED;
+    net_answer(d->net, v->request);
+    visit_free(&d->queued, v);
 }
 
 void door_turn(struct door *d, int64_t now_ms)
 {
-    const struct claim *c;
-
-    while ((c = intake_next(&d->intake, now_ms)) != NULL)
-        go_on(d, c);
-}
-
-void door_note_blocked_disk(struct door *d, int64_t now_ms)
-{
-    const struct visit *v;
-
-    TAILQ_FOREACH (v, &d->visits, link)
-        if (v->inside && v->claim.state == CLAIM_GIVEN &&
-            now_ms - v->claim.since_ms >= CLAIM_LONG_MS)
-            d->blocked_ms = now_ms;
-}
-
-void door_close(struct door *d)
-{
-    struct visit *v = TAILQ_FIRST(&d->visits);
-
-    while (v != NULL) {
-        struct visit *next = TAILQ_NEXT(v, link);
-
-        if (v->inside && v->claim.state == CLAIM_WAITS)
-            v->allowance->ready(v->allowance);
-        v = next;
+    memory_run(memory_account_shard(d->memory->account, d->shard), now_ms);
+    for (struct visit *v = TAILQ_FIRST(&d->queued), *next; v != NULL; v = next) {
+        next = TAILQ_NEXT(v, link);
+        if (net_is_abandoned(v->request))
+            door_drop(d, v);
+        else
+            door_try_admit(d, v, now_ms);
     }
 }
 
-size_t door_clients_hold(const struct door *d)
+void door_close(struct door *d, int64_t now_ms)
 {
-    size_t bytes = intake_used(&d->intake);
-    const struct visit *v;
-
-    TAILQ_FOREACH (v, &d->visits, link)
-        if (v->seat.first)
-            bytes -= v->seat.holds + v->seat.expects;
-    return bytes;
-}
-
-int64_t door_longest_wait(const struct door *d, int64_t now_ms)
-{
-    const struct visit *v;
-    int64_t first_ms = now_ms;
-
-    TAILQ_FOREACH (v, &d->visits, link) {
-        const struct claim *c = &v->claim;
-        const bool was_blocked = c->bytes > SEAT_FIRST && d->blocked_ms > c->since_ms;
-        const int64_t since_ms = was_blocked ? d->blocked_ms : c->since_ms;
-
-        if (c->state == CLAIM_WAITS && since_ms < first_ms)
-            first_ms = since_ms;
+    for (struct visit *v = TAILQ_FIRST(&d->queued), *next; v != NULL; v = next) {
+        next = TAILQ_NEXT(v, link);
+        door_drop(d, v);
     }
-    return now_ms - first_ms;
+    d->is_closed = true;
+    memory_stop(memory_account_shard(d->memory->account, d->shard), now_ms);
 }

@@ -4,119 +4,96 @@
 #include "proto/base/check.h"
 #include "proto/base/memory.h"
 
-enum { FIRST = 50000, SIZE_LEAST = 100000, SIZE_MOST = 900000, POLL_MS = 20 };
+enum { HOG_CONNECTIONS = 32, HOG_POLL_MS = 250 };
 
 struct hog {
     const struct town *town;
     struct sim_broker *brokers;
     struct prng random;
     struct event next;
-    struct sim_broker *at; /* where it holds something, NULL: nowhere */
-    unsigned life, shard;  /* there */
-    struct seat seat;
-    struct claim claim;
-    size_t size, has; /* of a message */
+    struct sim_broker *at; /* NULL: it holds nothing */
+    unsigned life;         /* of that broker */
+    moment until;
+    struct reservation connections[HOG_CONNECTIONS];
+    int64_t count; /* 0: it has caused an emergency stop */
 };
 
-static void again(struct hog *h, int64_t least_ms, int64_t most_ms)
+static size_t hog_draw_size(struct hog *h, enum memory_lane lane)
 {
-    world_set(h->town->world, &h->next,
-              h->town->world->now +
-                  chance_log(&h->random, least_ms, most_ms) * MILLISECOND);
+    struct memory_account *a = h->at->memory->account;
+    const struct memory_plan *plan = memory_account_plan(a);
+    const uint64_t sizes[] = {0, plan->small, plan->medium, memory_item_max(a)};
+
+    return (size_t)chance_range(&h->random, (int64_t)sizes[lane] + 1,
+                                (int64_t)sizes[lane + 1]);
 }
 
-static int64_t now_ms(const struct hog *h)
+static void hog_reserve(struct hog *h)
 {
-    return sim_broker_now(h->at).mono_ms;
+    const enum memory_class kind =
+        (enum memory_class)prng_below(&h->random, MEMORY_CLASSES);
+    const enum memory_lane lane =
+        (enum memory_lane)prng_below(&h->random, MEMORY_UNQUEUED);
+
+    h->count = chance_range(&h->random, 1, lane == MEMORY_LARGE ? 3 : HOG_CONNECTIONS);
+    for (struct reservation *r = h->connections; r < h->connections + h->count; r++) {
+        const size_t bytes = hog_draw_size(h, lane);
+        const int64_t shard = chance_range(&h->random, 0, h->town->swarm->shards - 1);
+
+        *r = reservation_of(h->at->memory, (unsigned)shard, kind, NULL);
+        reservation_ask(r, bytes, chance_one_in(&h->random, 2) ? bytes : SIZE_MAX,
+                        sim_broker_now(h->at).mono_ms);
+    }
 }
 
-static void go_away(struct hog *h)
+static void hog_begin(struct hog *h)
 {
-    struct intake *i = &h->at->shards[h->shard].door.intake;
+    struct sim_broker *b =
+        &h->brokers[chance_range(&h->random, 0, h->town->swarm->brokers - 1)];
+    const int64_t ms = chance_one_in(&h->random, 50) ? MEMORY_WAIT_MS + 5000
+                                                     : chance_log(&h->random, 10, 4000);
 
-    intake_drop(i, &h->claim);
-    intake_hold(i, &h->seat, 0);
-    sim_broker_wake(h->at);
-    h->at = NULL;
-    again(h, 10, 1000);
-}
-
-static void call(struct hog *h)
-{
-    const struct swarm *s = h->town->swarm;
-    struct sim_broker *b = &h->brokers[chance_range(&h->random, 0, s->brokers - 1)];
-
-    again(h, 10, 1000);
-    if (b->life != BROKER_UP || b->stopping || h->town->resting)
+    if (b->life != BROKER_UP || h->town->resting)
         return;
     h->at = b;
     h->life = b->lives;
-    h->shard = (unsigned)chance_range(&h->random, 0, s->shards - 1);
-    h->size = (size_t)chance_range(&h->random, SIZE_LEAST, SIZE_MOST);
-    h->has = 0;
-    h->seat = (struct seat){.finished = chance_one_in(&h->random, 2) ? h->size : 0};
-    h->claim = (struct claim){.seat = &h->seat, .by_peer = chance_one_in(&h->random, 2)};
-}
-
-/* The beginning of a message says how large it is. */
-static void begin(struct hog *h, struct intake *i)
-{
-    h->has = h->claim.bytes;
-    intake_hold(i, &h->seat, h->has);
-    intake_drop(i, &h->claim);
-    again(h, 1, 5);
-}
-
-/* Some more of the message arrives, or nothing for a while; the rest of it perhaps never.
- */
-static void send_on(struct hog *h, struct intake *i)
-{
-    size_t piece = (size_t)chance_log(&h->random, 1000, FIRST);
-
-    if (piece > h->size - h->has)
-        piece = h->size - h->has;
-    CHECK(h->claim.bytes >= piece);
-    h->has += piece;
-    intake_hold(i, &h->seat, h->has);
-    intake_arrived(i, &h->claim, h->size - h->has, now_ms(h));
-    if (h->has == h->size || chance_one_in(&h->random, 100))
-        go_away(h);
+    h->until = h->town->world->now + ms * MILLISECOND;
+    h->count = 0;
+    if (chance_one_in(&h->random, 20))
+        memory_sample(b->memory->account,
+                      memory_account_plan(b->memory->account)->pool + 1);
     else
-        again(h, 1, chance_one_in(&h->random, 20) ? 10000 : 5);
+        hog_reserve(h);
+    note(h->town->world, b->number + 1, "memory is taken", h->count, ms, 0);
+    sim_broker_wake(b);
 }
 
-static void on_next(struct event *e)
+static void hog_end(struct hog *h)
+{
+    if (h->at->life != BROKER_DOWN && h->at->lives == h->life) {
+        for (int64_t i = 0; i < h->count; i++)
+            reservation_return(&h->connections[i]);
+        if (h->count == 0)
+            memory_sample(h->at->memory->account, 0);
+        sim_broker_wake(h->at);
+    }
+    h->at = NULL;
+}
+
+static void hog_on_step(struct event *e)
 {
     struct hog *h = container_of(e, struct hog, next);
-    struct intake *i;
+    struct world *w = h->town->world;
+    const moment poll = w->now + HOG_POLL_MS * MILLISECOND;
 
-    if (h->at != NULL && (h->at->life == BROKER_DOWN || h->at->lives != h->life))
-        h->at = NULL; /* its memory went with the process */
-    if (h->at == NULL) {
-        call(h);
-        return;
-    }
-    i = &h->at->shards[h->shard].door.intake;
-    if (h->town->resting || h->seat.holds == h->size) {
-        go_away(h);
-        return;
-    }
-    h->claim.begun = h->has > 0;
-    if (h->claim.by_peer && h->has == 0) {
-        if (intake_claim(i, &h->claim, SEAT_FIRST, FIRST, now_ms(h)))
-            begin(h, i);
-        else
-            again(h, POLL_MS, POLL_MS);
-    } else if (!intake_claim(i, &h->claim, h->size - h->has, h->size - h->has,
-                             now_ms(h))) {
-        again(h, POLL_MS, POLL_MS);
-    } else if (h->claim.by_peer) {
-        send_on(h, i);
-    } else { /* the answer is there, and is not taken */
-        intake_hold(i, &h->seat, h->size);
-        intake_drop(i, &h->claim);
-        again(h, 1, 10000);
-    }
+    if (h->at == NULL)
+        hog_begin(h);
+    else if (w->now >= h->until || h->town->resting)
+        hog_end(h);
+    if (h->at != NULL)
+        world_set(w, e, h->until < poll ? h->until : poll);
+    else
+        world_set(w, e, w->now + chance_log(&h->random, 100, 10000) * MILLISECOND);
 }
 
 struct hog *hog_new(const struct town *town, struct sim_broker *brokers, int number,
@@ -127,7 +104,7 @@ struct hog *hog_new(const struct town *town, struct sim_broker *brokers, int num
     h->town = town;
     h->brokers = brokers;
     h->random = world_stream(seed, "hog", number);
-    h->next.run = on_next;
-    again(h, 10, 1000);
+    h->next.run = hog_on_step;
+    world_set(town->world, &h->next, chance_range(&h->random, 10, 5000) * MILLISECOND);
     return h;
 }

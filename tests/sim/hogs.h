@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Clients who take memory from everybody: they send half of a large message and stop, for
- * a while or for good, or ask for a large answer and do not take it. Nobody else may
- * notice. */
+ * Load on a broker's memory account. A hog fills one lane of one class, or causes an
+ * emergency stop: mostly for a moment, sometimes until the waits of others expire. */
 #pragma once
 
 #include "tests/sim/broker.h"

@@ -96,6 +96,7 @@ static void http_send(struct http_client *h, struct http_request *r, struct writ
     struct client *c = &h->client;
 
     r->ask.front_end = front_end_http;
+    r->ask.is_http = true;
     r->ask.who = &h->who;
     r->ask.timeout_ms = HTTP_TIMEOUT_MS;
     net_ask(c->town->net, c->party, client_any(c), r == &h->get ? 1 : 2, &r->ask, NULL,

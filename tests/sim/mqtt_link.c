@@ -3,6 +3,7 @@
 
 #include "broker/core/mqtt/client.h"
 #include "proto/base/check.h"
+#include "proto/base/mark.h"
 #include "proto/base/memory.h"
 
 #include <stdio.h>
@@ -39,6 +40,7 @@ struct mqtt_link {
     struct sim_broker *broker;
     struct node *node; /* NULL until the first packet has arrived */
     struct segments input;
+    struct reservation packet; /* for the first of them */
     struct mqtt_client *client;
     int64_t began_ms;
     size_t room, calls;
@@ -114,6 +116,11 @@ static void link_print(const struct mqtt_link *l, const char *way,
     printf("\n");
 }
 
+static void link_on_memory(struct reservation *r)
+{
+    sim_broker_wake(container_of(r, struct mqtt_link, packet)->broker);
+}
+
 static void link_on_up(struct event *e)
 {
     struct mqtt_link *l = container_of(e, struct mqtt_link, up.arrival);
@@ -134,6 +141,8 @@ static void link_on_up(struct event *e)
         l->node =
             b->shards[prng_below(&l->all->client->random, (uint64_t)b->swarm->shards)]
                 .node;
+        l->packet =
+            reservation_of(b->memory, l->node->o.shard, MEMORY_INPUT, link_on_memory);
         TAILQ_INSERT_TAIL(&l->all->served[b->number], l, link);
     }
     STAILQ_INSERT_TAIL(&l->input, g, link);
@@ -299,19 +308,35 @@ static void link_take(struct mqtt_link *l, const struct segment *g, struct insta
         &(struct mqtt_client_options){&host, l, &connect, &l->all->who, "10.0.0.9:9"});
 }
 
+/* CONNECT precedes the login, so it never waits. */
+static bool link_may_take(struct mqtt_link *l, const struct segment *g, int64_t now_ms)
+{
+    if (g->len == 0 || l->client == NULL)
+        return true;
+    if (!mqtt_client_is_reading(l->client)) {
+        reservation_return(&l->packet);
+        return false;
+    }
+    if (l->packet.bytes == 0 && !l->packet.is_waiting &&
+        !reservation_ask(&l->packet, g->len, g->len, now_ms))
+        MARK("an MQTT packet waits for memory");
+    return l->packet.bytes > 0;
+}
+
 static void link_read(struct mqtt_link *l, struct instant now)
 {
     bool needs_flush = false;
     struct segment *g;
 
     while (!l->is_closing && (g = STAILQ_FIRST(&l->input)) != NULL &&
-           (g->len == 0 || l->client == NULL || mqtt_client_is_reading(l->client))) {
+           link_may_take(l, g, now.mono_ms)) {
         STAILQ_REMOVE_HEAD(&l->input, link);
         needs_flush |= l->client != NULL && g->len > 0;
         if (g->len > 0)
             link_take(l, g, now);
         else
             l->is_closing = true;
+        reservation_return(&l->packet);
         free(g);
     }
     if (needs_flush)
@@ -335,6 +360,7 @@ static void link_serve(struct mqtt_link *l, struct instant now)
     link_read(l, now);
     if (l->is_closing && !l->is_closed) {
         l->is_closed = true;
+        reservation_return(&l->packet);
         stream_end(l, &l->down);
         if (l->client != NULL)
             mqtt_client_on_closed(l->client, true);

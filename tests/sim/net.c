@@ -47,6 +47,7 @@ struct call {
     size_t lent_count;
     struct request request;
     net_front_end *front_end;
+    enum net_protocol protocol;
     const char *name;
     char host[16];
     TAILQ_ENTRY(call) link, held_link, all_link;
@@ -457,6 +458,8 @@ void net_ask(struct net *n, int from, int to, unsigned way, struct ask *a,
     c->payload = copy_payload(payload);
     r->row = rpc_api_row((uint16_t)a->api);
     c->front_end = a->front_end;
+    if (a->front_end != NULL)
+        c->protocol = a->is_http ? NET_HTTP : NET_KAFKA;
     c->name = a->front_end != NULL ? a->name : r->row->name;
     r->client_id = from < BROKERS_MAX ? "broker" : "client";
     r->peer = from < BROKERS_MAX ? sim_id(from) : -1;
@@ -481,6 +484,21 @@ uint64_t net_connection_id(const struct net *n, int from, int to, unsigned way)
 net_front_end *net_front_end_of(struct request *r)
 {
     return container_of(r, struct call, request)->front_end;
+}
+
+enum net_protocol net_protocol_of(struct request *r)
+{
+    return container_of(r, struct call, request)->protocol;
+}
+
+uint64_t net_connection_of(struct request *r)
+{
+    return container_of(r, struct call, request)->conn->id;
+}
+
+bool net_is_abandoned(struct request *r)
+{
+    return !container_of(r, struct call, request)->conn->open;
 }
 
 void net_forget(struct net *n, struct ask *a)

@@ -29,6 +29,8 @@ enum { WAYS = 4 }; /* connections between the same two */
  * closes the connection by setting `r->status`. */
 typedef void net_front_end(struct node *n, struct request *r, struct instant now);
 
+enum net_protocol { NET_NATIVE, NET_KAFKA, NET_HTTP };
+
 /* Who asks. */
 struct ask {
     enum rpc_api api;
@@ -38,6 +40,7 @@ struct ask {
      * and logs show it as `name`. */
     net_front_end *front_end;
     const char *name;
+    bool is_http; /* else such a frame is Kafka's */
     /* The answer, valid inside `done`; `message` is a row->response in `arena`, NULL
      * unless status is OK. */
     void (*done)(struct ask *a);
@@ -87,6 +90,10 @@ void net_forget(struct net *n, struct ask *a);
 uint64_t net_connection_id(const struct net *n, int from, int to, unsigned way);
 /* Of a request that was delivered; NULL if it is native. */
 net_front_end *net_front_end_of(struct request *r);
+enum net_protocol net_protocol_of(struct request *r);
+uint64_t net_connection_of(struct request *r);
+/* Its connection is closed. */
+bool net_is_abandoned(struct request *r);
 /* With --log full. */
 void net_print_message(const struct world *w, const ProtobufCMessage *m);
 /* The node has finished a request that was delivered. */

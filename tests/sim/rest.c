@@ -5,6 +5,7 @@
 #include "broker/core/settings/config.h"
 #include "broker/core/shard/metrics.h"
 #include "broker/core/shard/node_state.h"
+#include "tests/sim/bounds.h"
 
 #include <inttypes.h>
 
@@ -102,6 +103,7 @@ static void judge_holdings(const struct rest *t)
 
         for (int64_t shard = 0; shard < t->swarm->shards; shard++)
             judge_shard(t, b, (unsigned)shard);
+        bounds_judge_rest(t->oracle, b, REST_SECONDS * 1000 / 2);
         if (b->in_server > parties * REQUESTS_MAX)
             oracle_violation(t->oracle, "S18", "broker %d has %u requests at rest",
                              b->number + 1, b->in_server);

@@ -245,6 +245,11 @@ static void run_serve(void *ctx, struct sim_broker *b, struct instant now)
         mqtt_links_serve(mqtt_devices_links(r->devices), b, now);
 }
 
+static void run_on_closed(void *ctx, struct sim_broker *b)
+{
+    bounds_judge_closed(((struct run *)ctx)->oracle, b);
+}
+
 static void started(void *ctx, struct sim_broker *b)
 {
     oracle_started(((struct run *)ctx)->oracle, b);
@@ -312,9 +317,9 @@ static void build_cluster(struct run *r)
     r->net = net_new(&r->world, r->o->seed, &net);
     r->oracle = oracle_new(&r->world, s, r->brokers, violated, r);
     r->trouble = trouble_new(&r->world, r->net, s, r->brokers, r->oracle, r->o->seed);
-    r->hooks = (struct broker_hooks){turned,        promises,  voted,  died,
-                                     started,       wiped,     broken, run_on_starting,
-                                     run_on_logged, run_serve, r};
+    r->hooks = (struct broker_hooks){
+        turned, promises,        voted,         died,      started,       wiped,
+        broken, run_on_starting, run_on_logged, run_serve, run_on_closed, r};
     r->progress = progress_new(&r->world, r->oracle, r->brokers, s);
     r->slow_readers = world_stream(r->o->seed, "slow readers", 0);
     for (int i = 0; i < (int)s->brokers; i++) {
@@ -361,7 +366,7 @@ static void build_clients(struct run *r)
             transaction_clients_new(&r->town, r->clients, r->o->seed, r->members);
     if (s->mqtt > 0)
         r->devices = mqtt_devices_new(&r->town, r->brokers, CLIENTS_MAX - 1, r->o->seed);
-    for (int i = 0; i < (int)s->hogs; i++)
+    for (int i = 0; s->memory_kb > 0 && i < (int)s->hogs; i++)
         hog_new(&r->town, r->brokers, i, r->o->seed);
 }
 

@@ -125,7 +125,7 @@ static void swarm_draw_batches(struct swarm *s, struct prng *p)
     if (s->segment_kb * 1024 < swarm_batch_bytes(s))
         s->segment_kb = swarm_batch_bytes(s) / 1024 + 1;
     if (s->records * s->value_bytes > 32768) {
-        s->link_kb = s->hogs = 0;
+        s->link_kb = 0;
         s->producers = 1;
         s->partitions = min_of(s->partitions, 2);
     }
@@ -240,6 +240,18 @@ static void swarm_draw_volume(struct swarm *s, uint64_t seed)
     s->volume = swarm_maybe(&p, 4, 1, 2);
 }
 
+/* Half of all seeds. No other word depends on these. The limit has room for the state,
+ * and for a batch as JSON. */
+static void swarm_draw_memory(struct swarm *s, uint64_t seed)
+{
+    struct prng p = world_stream(seed, "memory", 0);
+
+    s->small_bytes = chance_log(&p, 128, 2048);
+    s->requests_kb = chance_one_in(&p, 4) ? 0 : chance_log(&p, 8, 1024);
+    if (s->hogs > 0 || chance_one_in(&p, 4))
+        s->memory_kb = chance_log(&p, 8192, 32768);
+}
+
 void swarm_vary(struct swarm *s, uint64_t seed)
 {
     struct prng p = world_stream(seed, "variation", 0);
@@ -265,6 +277,7 @@ void swarm_vary(struct swarm *s, uint64_t seed)
     swarm_draw_differences(s, seed);
     swarm_draw_devices(s, seed);
     swarm_draw_volume(s, seed);
+    swarm_draw_memory(s, seed);
     if (chance_one_in(
             &p, 5)) /* a broker with an empty disk cannot know a cluster's setting */
         s->guest = s->old || s->wipe + s->rot + s->tear + s->scorch > 0
