@@ -1,12 +1,14 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "storage/segment/index.h"
 
+#include "proto/base/amount.h"
 #include "proto/base/check.h"
 #include "proto/base/crc32c.h"
 #include "proto/base/memory.h"
 #include "proto/base/threshold.h"
 
 #include <stdlib.h>
+#include <string.h>
 
 SHARED_THRESHOLD(INDEX_ENTRIES_MAX, 4096, 4);
 
@@ -25,9 +27,11 @@ static void thin(struct index *x)
 {
     uint32_t kept = 0;
 
-    for (uint32_t i = 0; i < x->count; i += 2)
+    for (uint32_t i = 0; i<x->count; i += x->evicted> x->count ? 1 : 2)
         x->entries[kept++] = x->entries[i];
     x->count = kept;
+    x->evicted =
+        x->evicted > 0 ? (uint32_t)amount_max(INDEX_ENTRIES_MAX / 2, kept + 1) - kept : 0;
     x->spacing *= 2;
 }
 
@@ -43,10 +47,11 @@ void index_add(struct index *x, uint64_t interval, struct index_entry e)
     }
     if (e.position - index_last(x).position < x->spacing)
         return;
-    if (x->count == INDEX_ENTRIES_MAX)
+    if (x->count + x->evicted >= INDEX_ENTRIES_MAX)
         thin(x);
     if (x->count == x->capacity) {
-        x->capacity = x->capacity ? x->capacity * 2 : 4;
+        x->capacity =
+            (uint32_t)amount_min(x->count + x->count / 4 + 4, INDEX_ENTRIES_MAX);
         x->entries = must_realloc(x->entries, x->capacity * sizeof *x->entries);
     }
     x->entries[x->count++] = e;
@@ -110,6 +115,25 @@ bool index_after(const struct index *x, uint64_t position, struct index_entry *o
     if (low < x->count)
         *out = x->entries[low];
     return low < x->count;
+}
+
+/* Shrinking in place would leave holes in the heap that are too small for a full index.
+ */
+void index_evict(struct index *x, uint64_t distance, uint64_t upto)
+{
+    struct index_entry *all = x->entries;
+    uint32_t kept = 0;
+
+    for (uint32_t i = 0; i < x->count; i++)
+        if (i + 1 == x->count || all[i].position >= upto ||
+            all[i + 1].position - (kept > 0 ? all[kept - 1].position : 0) > distance)
+            all[kept++] = all[i];
+    if (kept == x->count)
+        return;
+    x->evicted += x->count - kept;
+    x->count = x->capacity = kept;
+    x->entries = memcpy(must_alloc(kept * sizeof *all), all, kept * sizeof *all);
+    free(all);
 }
 
 void index_cut(struct index *x, uint64_t offset)

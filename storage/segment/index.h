@@ -29,6 +29,7 @@ struct index {
     struct index_entry *entries;
     uint32_t count;
     uint32_t capacity;
+    uint32_t evicted; /* by index_evict; they still count towards INDEX_ENTRIES_MAX */
     uint64_t spacing; /* bytes between entries, at least; grows by thinning */
 };
 
@@ -47,6 +48,9 @@ struct index_entry index_find_time(const struct index *x, int64_t time);
 bool index_after(const struct index *x, uint64_t position, struct index_entry *out);
 struct index_entry index_last(const struct index *x);
 
+/* Frees entries before position `upto`, where those that remain are at most `distance`
+ * bytes apart. The last one remains, and new ones are added as densely as before. */
+void index_evict(struct index *x, uint64_t distance, uint64_t upto);
 /* Forget entries at or above the relative offset. */
 void index_cut(struct index *x, uint64_t offset);
 

@@ -285,8 +285,8 @@ int64_t log_time_before(const struct log *log, int64_t offset, int64_t *from);
 int64_t log_indexed_time(const struct log *log, int64_t offset, int64_t *from);
 
 /* Reads batch headers from the files, from the index entry before `offset` to the first
- * batch with records at or after it. It reads a megabyte at most and skips what lies
- * between headers, so checksums are not verified, and damage only ends it early. */
+ * batch with records at or after it. It reads a megabyte at most, unless entries were
+ * evicted. Checksums are not verified, and damage only ends it early. */
 struct log_header_read {
     int64_t offset;
     /* `header` is that of the first batch with records at or after `from`. */

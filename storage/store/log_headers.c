@@ -11,7 +11,7 @@
 #include <stdlib.h>
 
 THRESHOLD(HEADER_PIECE_BYTES, 32 * 1024, 64);
-THRESHOLD(HEADER_PIECES_MAX, 32, 1); /* for one read */
+THRESHOLD(HEADER_PIECES_MAX, 32, 1); /* for one read, with a complete index */
 
 struct header_walk {
     struct log_header_read *read;
@@ -118,7 +118,8 @@ static void header_walk_continue(struct header_walk *w)
         w->segment = segment_ref(after);
         w->position = 0;
     }
-    if (w->position >= w->segment->flushed || w->pieces++ == HEADER_PIECES_MAX) {
+    if (w->position >= w->segment->flushed ||
+        (w->segment->index.evicted == 0 && w->pieces++ == HEADER_PIECES_MAX)) {
         header_walk_end(w);
         return;
     }

@@ -271,6 +271,7 @@ static enum status load_replace_index(struct load *l)
 /* Fill in a segment of which `size` bytes count. */
 static enum status load_segment(struct load *l, uint64_t size)
 {
+    struct store *store = l->log->store;
     struct segment *s = l->segment;
     char path[PATH_BYTES];
     struct disk_op stat = {.kind = DISK_STAT, .path = path};
@@ -279,6 +280,9 @@ static enum status load_segment(struct load *l, uint64_t size)
     enum scan_end end;
     enum status st;
 
+    if (store->options.index_bytes > 0 &&
+        store->loaded_index_bytes > store->options.index_bytes / 3)
+        store_limit_indexes(store, l->log);
     l->indexed_next = 0;
     path_segment(path, &s->id, s->base);
     st = disk_call(l->disk, &stat);
@@ -304,6 +308,7 @@ static enum status load_segment(struct load *l, uint64_t size)
     if (l->reads_all && end == SCAN_BAD)
         return STATUS_CORRUPT;
     s->size = s->flushed = s->written = size;
+    store->loaded_index_bytes += s->index.capacity * sizeof *s->index.entries;
     if (is_index_good && size - s->index_saved <= UNINDEXED_MAX)
         return STATUS_OK;
     /* An index that passes over damage would hide it from the next start. */

@@ -7,6 +7,8 @@
 #include "storage/journal/hot_buffer.h"
 #include "storage/store/store_inner.h"
 
+#include <stdlib.h>
+
 THRESHOLD(PIECE, LOG_READ_SMALL, 64);
 THRESHOLD(LOGS_PER_TICK, 1024, 2);
 THRESHOLD(SUSPECTS_USED, SUSPECTS_MAX, 1);
@@ -91,6 +93,7 @@ static void stop(struct scrub *u)
     segment_unref(u->segment);
     u->log = NULL;
     u->segment = NULL;
+    index_release(&u->saved_index);
 }
 
 /* A truncation may learn its position, and shorten the segment, after it was counted. */
@@ -222,16 +225,38 @@ static bool may_stand_here(const struct scrub *u, const struct batch *b)
     return b->base_offset >= u->gap.from && log_batch_follows(u->log, b->base_offset, b);
 }
 
+/* The next position at which a batch is known to begin, or the limit. Evicted entries
+ * are read back, so that damage costs no more records when memory is short. */
+static uint64_t scrub_next_indexed(struct scrub *u)
+{
+    const struct segment *s = u->segment;
+    uint64_t known = u->limit;
+    struct index_entry e;
+    char path[PATH_BYTES];
+    uint8_t *data;
+    size_t len;
+
+    path_index(path, &s->id, s->base);
+    if (s->index.evicted > 0 && u->saved_index.count == 0 && u->log->cut == NULL &&
+        disk_read_all(s->files->disk, path, 2 * s->index_length, &data, &len) ==
+            STATUS_OK) {
+        index_decode(&u->saved_index, (struct bytes){data, len}, s->base,
+                     (uint64_t)u->log->config.index_interval_bytes, u->limit);
+        free(data);
+    }
+    if (index_after(&u->saved_index, u->position, &e) && e.position < known)
+        known = e.position;
+    return index_after(&s->index, u->position, &e) && e.position < known ? e.position
+                                                                         : known;
+}
+
 /* On to where the next batch may stand. */
 static void step_over(struct scrub *u, int64_t size)
 {
-    struct index_entry e;
-    uint64_t known = u->limit;
+    const uint64_t known = scrub_next_indexed(u);
 
     open_gap(u);
     u->has_jumped = false;
-    if (index_after(&u->segment->index, u->position, &e) && e.position < known)
-        known = e.position;
     if (size >= BATCH_HEADER && (uint64_t)size < known - u->position)
         u->position += (uint64_t)size;
     else
@@ -407,12 +432,11 @@ static void on_ready(struct segment_wait *w, enum status status)
 static void read_piece(struct scrub *u)
 {
     uint64_t end = u->position + (u->need > PIECE ? u->need : PIECE);
-    struct index_entry e;
+    const uint64_t known = u->careful ? scrub_next_indexed(u) : u->limit;
 
     end = end < u->limit ? end : u->limit;
-    if (u->careful && index_after(&u->segment->index, u->position, &e) &&
-        e.position < end && e.position >= u->position + u->need)
-        end = e.position;
+    if (known < end && known >= u->position + u->need)
+        end = known;
     end = disk_padded(end);
     u->at = u->position & ~(uint64_t)(DISK_ALIGN - 1);
     u->iov.iov_len = (size_t)(end - u->at);

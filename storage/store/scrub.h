@@ -31,6 +31,7 @@ struct scrub {
     /* What is under way. */
     struct log *log; /* with a reference; NULL: nothing */
     struct segment *segment;
+    struct index saved_index; /* its file, once damage is met after index_evict */
     bool urgent;
     bool reading;
     bool is_outdated; /* a repair has changed the segment since this began */

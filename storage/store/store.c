@@ -587,6 +587,7 @@ void store_tick(struct store *s, struct instant now)
     pieces_trim(s);
     keep_house(s);
     producer_budget_tick(s);
+    store_limit_indexes(s, NULL);
     compactor_tick(s);
     scrub_tick(s);
     aborted_indexes_tick(s);

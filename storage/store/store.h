@@ -47,7 +47,8 @@ struct store_options {
     uint64_t decompressed_bytes; /* of a batch that is compacted, at most; 0:
                                     COMPACT_RECORDS_MAX */
     uint64_t
-        producer_bytes; /* of all producer tables; 0: only their entries are limited */
+        producer_bytes;   /* of all producer tables; 0: only their entries are limited */
+    uint64_t index_bytes; /* of all segments' indexes in memory; 0: no limit */
     uint64_t reserve_bytes; /* produce is refused when the disk has less free than this */
     size_t compact_bytes;   /* memory for the keys of a log that is being compacted */
     int64_t quarantine_ms;  /* how long quarantine folders are kept (quarantine.h) */
@@ -214,7 +215,7 @@ struct store_stats {
     uint64_t segments_deleted, scrubbed_bytes;
     int64_t scrub_pass_ms; /* end of the last full pass, or the first tick (mono) */
     uint64_t compactions, compaction_bytes_read, compaction_bytes_freed;
-    uint64_t producer_bytes, key_map_bytes; /* memory */
+    uint64_t producer_bytes, key_map_bytes, segment_memory_bytes; /* memory */
 };
 
 void store_stats(const struct store *s, struct store_stats *out);

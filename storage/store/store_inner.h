@@ -113,8 +113,9 @@ struct store {
     struct journal *journal;
     uint64_t journal_epoch;
     struct files files;
-    struct map logs;  /* open ones, by id */
-    struct map known; /* struct checkpoint_log of those that are not open */
+    uint64_t loaded_index_bytes; /* since store_limit_indexes */
+    struct map logs;             /* open ones, by id */
+    struct map known;            /* struct checkpoint_log of those that are not open */
     /* Deleted in this run, but the checkpoint of the last recovery speaks of them: the
      * shard's own must say so until the next. Of all others nothing is left once the
      * journal has let go of them. */
@@ -275,3 +276,7 @@ void reaper_add_deleted(struct store *s, const char *path);
 void reaper_run(struct store *s);
 /* Whether a deleted log of this id still holds the directory's name. */
 bool reaper_holds(const struct store *s, const struct log_id *id);
+
+/* Above store_options.index_bytes, all indexes in memory become equally sparse; their
+ * files keep every entry. `loading`: a log that is not in `logs` yet, or NULL. */
+void store_limit_indexes(struct store *s, const struct log *loading);

@@ -169,3 +169,31 @@ enum status store_list(struct disk *d, struct log_id **ids, size_t *count)
     *count = n;
     return STATUS_OK;
 }
+
+/* At most two entries remain per `distance`, so a third of the limit becomes free. */
+void store_limit_indexes(struct store *s, const struct log *loading)
+{
+    const uint64_t most = s->options.index_bytes / sizeof(struct index_entry);
+
+    for (uint64_t distance = 0;;) {
+        uint64_t entries = 0, segments = 0, stored = 0;
+        size_t at = 0;
+
+        for (const struct log *log = loading != NULL ? loading : map_next(&s->logs, &at);
+             log != NULL; log = map_next(&s->logs, &at))
+            for (uint32_t i = 0; i < log->segment_count; i++, segments++) {
+                struct segment *segment = log->segments[i];
+
+                if (distance > 0)
+                    index_evict(&segment->index, distance, segment->index_saved);
+                entries += segment->index.capacity;
+                stored += segment->size;
+            }
+        s->loaded_index_bytes = 0;
+        s->stats.segment_memory_bytes =
+            segments * sizeof(struct segment) + entries * sizeof(struct index_entry);
+        if (distance > 0 || most == 0 || entries <= most)
+            return;
+        distance = 3 * stored / most + 1;
+    }
+}

@@ -57,6 +57,7 @@ foreach name : [
   'store/test_expiry',
   'store/test_full_disk',
   'store/test_horizon',
+  'store/test_index_limit',
   'store/test_large_files',
   'store/test_log',
   'store/test_log_cached',
