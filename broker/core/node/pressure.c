@@ -18,6 +18,7 @@ enum {
     SLOW_SECONDS = 4, /* a hiccup is no news */
     CROWDED_SECONDS = 3,
     CALM_SECONDS = 30,
+    MEMORY_CALM_SECONDS = 300, /* longer than a scrape interval or a client's backoff */
     HUNG_SECONDS = 5,
     FULL_SECONDS = 3, /* until it hands over, and with room until it takes part again */
 };
@@ -148,25 +149,50 @@ static void watch_files(struct node *n)
         problem_end(n, PROBLEM_FILES_SHORT, place);
 }
 
+static const char *const memory_remedies[MEMORY_PARTS] = {
+    [MEMORY_CONNECTIONS] = "close idle clients",
+    [MEMORY_TLS] = "close idle clients",
+    [MEMORY_PRODUCERS] = "reuse producers",
+    [MEMORY_GROUPS] = "delete unused groups, and reuse ids",
+    [MEMORY_MEMBERS] = "stop unused consumers",
+    [MEMORY_MQTT] = "delete unused ones",
+    [MEMORY_PARTITIONS] = "delete unused topics",
+    [MEMORY_READERS] = "close unused subscribers",
+};
+
 static void pressure_watch_memory(struct node *n)
 {
-    struct memory_account *b = n->o.memory;
-    const bool refuses_clients = !memory_room(b, MEMORY_CONNECTIONS);
-    const bool refuses_state =
-        !memory_room(b, MEMORY_PARTITIONS) || !memory_room(b, MEMORY_GROUPS);
+    struct memory_account *a = n->o.memory;
+    const size_t item_bytes = memory_take_refusal(a, MEMORY_REQUESTS);
+    enum memory_part largest = MEMORY_CONNECTIONS;
+    const char *refused = NULL;
+    bool is_full;
 
-    if (!pressure_has_lasted(&inner(n)->pressure.memory_full,
-                             refuses_clients || refuses_state, 1))
+    for (enum memory_part part = 0; part < MEMORY_PARTS; part++) {
+        if (memory_take_refusal(a, part) > 0)
+            refused = memory_part_row(part)->text;
+        if (memory_remedies[part] != NULL &&
+            memory_used(a, part) > memory_used(a, largest))
+            largest = part;
+    }
+    is_full = memory_room(a, largest) == 0; /* no other part has less room */
+    if (is_full && refused == NULL && !inner(n)->pressure.memory_full.counts)
+        refused = memory_part_row(largest)->text;
+    if (!lasts_for(&inner(n)->pressure.memory_full,
+                   is_full || refused != NULL || item_bytes > 0, 1, MEMORY_CALM_SECONDS))
         problem_end(n, PROBLEM_MEMORY_FULL, "");
-    else if (refuses_clients || refuses_state)
+    else if (item_bytes > 0)
         problem_begin(n, PROBLEM_MEMORY_FULL, "",
-                      "the limit is %" PRIu64 " MiB, and new %s are refused",
-                      memory_account_plan(b)->limit >> 20,
-                      refuses_clients                 ? "connections"
-                      : memory_room(b, MEMORY_GROUPS) ? "topics"
-                      : memory_room(b, MEMORY_MEMBERS)
-                          ? "offsets, transactional ids and topics"
-                          : "group members, offsets, transactional ids and topics");
+                      "a request needs %zu KiB, but only %zu KiB fit beside %" PRIu64
+                      " MiB of %s: send smaller requests or batches",
+                      item_bytes >> 10, memory_item_max(a) >> 10,
+                      memory_used(a, largest) >> 20, memory_part_row(largest)->text);
+    else if (refused != NULL)
+        problem_begin(n, PROBLEM_MEMORY_FULL, "",
+                      "new %s are refused; %s take %" PRIu64 " of %" PRIu64 " MiB: %s",
+                      refused, memory_part_row(largest)->text,
+                      memory_used(a, largest) >> 20, memory_account_plan(a)->limit >> 20,
+                      memory_remedies[largest]);
 }
 
 void node_watch_disk(struct node *n, const struct store_stats *now)
