@@ -73,8 +73,22 @@ struct operation *operation_new(struct coordinator_replica *replica)
     return op;
 }
 
+static void operation_return_memory(struct operation *op)
+{
+    if (op->reserved > 0)
+        memory_charge(op->replica->memory, op->part, &op->reserved, 0);
+}
+
+bool operation_reserve(struct operation *op, enum memory_part part, size_t bytes)
+{
+    operation_return_memory(op);
+    op->part = part;
+    return memory_admit(op->replica->memory, part, &op->reserved, bytes);
+}
+
 static void operation_free(struct operation *op)
 {
+    operation_return_memory(op);
     if (op->counter != NULL) {
         CHECK(*op->counter > 0);
         --*op->counter;
@@ -144,6 +158,7 @@ static void proposed(struct machine_entry *entry, enum status status)
 {
     struct operation *op = container_of(entry, struct operation, entry);
 
+    operation_return_memory(op);
     if (op->is_over)
         operation_finish(op);
     else if (status != STATUS_OK)

@@ -12,6 +12,7 @@
 #pragma once
 
 #include "broker/core/coordinator/replica.h"
+#include "broker/core/shard/memory_account.h"
 #include "broker/core/shard/request.h"
 
 struct operation;
@@ -42,6 +43,8 @@ struct operation {
     char *member_id;    /* in `arena`; whom the operation is about, or NULL */
     void *work;         /* in `arena` */
     size_t *counter;    /* if set, it is decremented when the operation ends in any way */
+    size_t reserved;    /* in `part` */
+    enum memory_part part;
     TAILQ_ENTRY(operation) link; /* line.waiting */
     TAILQ_ENTRY(operation) all;  /* replica.operations */
 };
@@ -57,6 +60,8 @@ struct operation *operation_new(struct coordinator_replica *replica);
 void operation_stand_alone(struct operation *op, operation_step *start);
 /* Leave the line without an answer: it waits for others, who answer or refuse it. */
 void operation_park(struct operation *op);
+/* Reserves memory for new state until its records are applied, or the operation ends. */
+bool operation_reserve(struct operation *op, enum memory_part part, size_t bytes);
 /* Appends the records as one batch; they are copied. `then` runs once they are applied.
  * If they never are, or the leadership ends first, the operation is refused instead. */
 void operation_append(struct operation *op, const struct bytes *records, size_t count,

@@ -12,6 +12,7 @@
 
 struct coordinator;
 struct coordinator_replica;
+struct memory_account;
 struct mqtt_coordinator;
 struct transaction_coordinator;
 
@@ -29,6 +30,7 @@ struct coordinator_replica {
     struct coordinator *owner;                    /* not looked into by this folder */
     struct transaction_coordinator *transactions; /* likewise */
     struct mqtt_coordinator *mqtt;                /* likewise */
+    struct memory_account *memory;                /* or NULL */
     const struct replica_verbs *verbs;
     const struct internal_topic *topic;
     int32_t partition;

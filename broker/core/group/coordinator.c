@@ -91,12 +91,25 @@ static void show_metrics(struct coordinator *c)
     c->shown = now;
 }
 
+static void coordinator_charge_memory(struct coordinator *c)
+{
+    const struct groups *gs = &c->groups;
+
+    memory_charge(c->o.memory, MEMORY_GROUPS, &c->charged[MEMORY_GROUPS],
+                  gs->stored_bytes + gs->transactions.bytes);
+    memory_charge(c->o.memory, MEMORY_MEMBERS, &c->charged[MEMORY_MEMBERS],
+                  gs->member_bytes + gs->classic_bytes);
+    memory_charge(c->o.memory, MEMORY_MQTT, &c->charged[MEMORY_MQTT],
+                  gs->mqtt.session_bytes + gs->mqtt.retained_bytes);
+}
+
 static void on_reset(void *ctx)
 {
     struct coordinator *c = ctx;
 
     groups_release(&c->groups);
     groups_init(&c->groups);
+    coordinator_charge_memory(c);
 }
 
 static enum status on_apply(void *ctx, int64_t offset, struct bytes record)
@@ -106,6 +119,7 @@ static enum status on_apply(void *ctx, int64_t offset, struct bytes record)
     enum status st = groups_apply(&c->groups, record);
 
     (void)offset;
+    coordinator_charge_memory(c);
     if (c->groups.by_name.count != groups || c->groups.member_count != members)
         show_metrics(c);
     return st;
@@ -264,6 +278,7 @@ enum status coordinator_open(struct coordinator **out,
     c->replica = (struct coordinator_replica){.owner = c,
                                               .transactions = &c->transactions,
                                               .mqtt = &c->mqtt,
+                                              .memory = o->memory,
                                               .verbs = &coordinator_leadership,
                                               .topic = &internal_groups,
                                               .partition = o->partition,
@@ -310,7 +325,7 @@ void coordinator_close(struct coordinator *c)
     subscriptions_sweep(c);
     lobbies_release(c);
     replica_close(&c->replica);
-    groups_release(&c->groups);
+    on_reset(c);
     free(c);
 }
 
@@ -530,18 +545,6 @@ int64_t coordinator_deadline(const struct coordinator *c)
 }
 
 /* ---- looking in ------------------------------------------------------------------- */
-
-/* Typical sizes. What longer names and metadata take counts as MEMORY_OTHER. */
-uint64_t coordinator_memory_bytes(const struct coordinator *c)
-{
-    enum { GROUP_BYTES = 1024, MEMBER_BYTES = 1024, OFFSET_BYTES = 192 };
-    const struct groups *gs = &c->groups;
-
-    return gs->by_name.count * GROUP_BYTES + gs->member_count * MEMBER_BYTES +
-           gs->classic_bytes + (gs->offset_count + gs->pending_count) * OFFSET_BYTES +
-           gs->transactions.by_id.count * TRANSACTION_MEMORY_BYTES +
-           gs->mqtt.session_bytes + gs->mqtt.retained_bytes;
-}
 
 void coordinator_stats(const struct coordinator *c, struct coordinator_stats *out)
 {

@@ -95,5 +95,3 @@ struct coordinator_stats {
 };
 
 void coordinator_stats(const struct coordinator *c, struct coordinator_stats *out);
-/* An estimate for the memory budget. */
-uint64_t coordinator_memory_bytes(const struct coordinator *c);

@@ -43,6 +43,17 @@ const char *mqtt_client_id_of(const struct operation *op)
     return op->line->key + strlen(LINE_PREFIX);
 }
 
+bool mqtt_state_has_room(const struct mqtt_coordinator *mc, size_t bytes, bool is_stored)
+{
+    struct memory_account *a = mc->replica->memory;
+
+    if (bytes + memory_account_plan(a)->limit / (is_stored ? 64 : 32) <=
+        memory_room(a, MEMORY_MQTT))
+        return true;
+    memory_note_refusal(a, MEMORY_MQTT, bytes);
+    return false;
+}
+
 void mqtt_append(struct operation *op, const Leat__MqttRecord *r, operation_step *then)
 {
     struct writer packed = writer_growing();

@@ -15,6 +15,9 @@ void mqtt_coordinator_wake(struct mqtt_coordinator *mc);
 /* Its timer runs while it has any state. */
 void mqtt_coordinator_arm(struct mqtt_coordinator *mc);
 void mqtt_append(struct operation *op, const Leat__MqttRecord *r, operation_step *then);
+/* Whether MQTT state may grow, and still leave room for groups and topics. What
+ * `is_stored` in its topic already may use half of that margin. */
+bool mqtt_state_has_room(const struct mqtt_coordinator *mc, size_t bytes, bool is_stored);
 /* If not, the next one that is enqueued starts at once. */
 bool mqtt_has_operation(const struct mqtt_coordinator *mc, const char *client_id);
 void mqtt_enqueue(struct mqtt_coordinator *mc, const char *client_id, struct request *r,

@@ -382,7 +382,7 @@ static const struct mqtt_session *session_next_candidate(struct mqtt_coordinator
 }
 
 /* At the limit, a session that is offline and holds nothing makes room. */
-static bool connect_admit_session(struct operation *op)
+static bool connect_admit_session(struct operation *op, size_t bytes)
 {
     struct mqtt_coordinator *mc = op->replica->mqtt;
     const size_t most =
@@ -390,7 +390,8 @@ static bool connect_admit_session(struct operation *op)
         INTERNAL_PARTITIONS;
 
     if (mc->table->persistent_count + mc->admitted_count < most &&
-        (memory_room(mc->node->o.memory, MEMORY_MQTT) > 0))
+        mqtt_state_has_room(mc, bytes, false) &&
+        operation_reserve(op, MEMORY_MQTT, bytes))
         return true;
     for (size_t left = mc->table->sessions.count, looks = 0;
          left > 0 && looks < EVICTION_LOOKS; left--) {
@@ -435,7 +436,7 @@ static void connect_store(struct operation *op, const Leat__MqttConnectRequest *
     struct mqtt_producer producer;
 
     if (q->expiry_s > 0 && (old == NULL || old->expiry_s == 0)) {
-        if (!connect_admit_session(op)) {
+        if (!connect_admit_session(op, rpc_packed_size(&q->base))) {
             operation_refuse(op, STATUS_TOO_MANY, NULL);
             return;
         }
@@ -504,14 +505,15 @@ void mqtt_start_connect(struct operation *op)
 /* ---- other requests ---- */
 
 /* Positions and open exchanges change a session's size a little all the time. */
-static bool update_has_room(const struct operation *op, const struct mqtt_session *s,
+static bool update_has_room(struct operation *op, const struct mqtt_session *s,
                             const Leat__MqttUpdateRequest *q)
 {
     const size_t before = s->state->progress.len;
 
     return q->progress.len <= before + (q->has_new_filters ? 0 : PROGRESS_SMALL_BYTES) ||
-           memory_room(op->replica->mqtt->node->o.memory, MEMORY_MQTT) >=
-               q->progress.len - before;
+           (mqtt_state_has_room(op->replica->mqtt, q->progress.len - before,
+                                q->progress.len <= PROGRESS_SMALL_BYTES) &&
+            operation_reserve(op, MEMORY_MQTT, q->progress.len - before));
 }
 
 void mqtt_start_update(struct operation *op)

@@ -100,7 +100,7 @@ static bool follower_has_room(const struct follower *f, size_t cost)
 
     return (t != NULL ? t->bytes : 0) + f->bytes + cost <=
                follower_bytes_max(f) + OVERDRAFT_BYTES &&
-           (memory_room(f->mc->node->o.memory, MEMORY_MQTT) > f->bytes + cost);
+           mqtt_state_has_room(f->mc, f->bytes + cost, true);
 }
 
 /* Other producers are not asked for room. A message without any removes the older one. */
@@ -360,8 +360,9 @@ static bool retained_fill_refused(struct request *r, const struct follower *f,
         const size_t cost = mqtt_retained_cost(q->names[i].len + q->sizes[i]),
                      before = mqtt_retained_cost_of(t, mqtt_bytes(q->names[i]));
 
-        if (cost > before && (bytes + cost - before > follower_bytes_max(f) ||
-                              !(memory_room(r->node->o.memory, MEMORY_MQTT) > cost)))
+        if (cost > before &&
+            (bytes + cost - before > follower_bytes_max(f) ||
+             !mqtt_state_has_room(f->mc, bytes - t->bytes + cost - before, false)))
             a->refused[a->n_refused++] = (uint32_t)i;
         else if (cost > before)
             bytes += cost - before;

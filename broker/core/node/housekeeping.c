@@ -52,12 +52,9 @@ static void housekeeping_publish_writes(struct histogram *h,
 static void housekeeping_report_memory(struct node *n, const struct store_stats *s)
 {
     struct memory_account *b = n->o.memory;
-    uint64_t groups = 0;
 
-    for (size_t i = 0; i < NODE_COORDINATORS; i++)
-        if (n->coordinators[i] != NULL)
-            groups += coordinator_memory_bytes(n->coordinators[i]);
-    memory_charge(b, MEMORY_GROUPS, &n->charged[MEMORY_GROUPS], groups);
+    memory_charge(b, MEMORY_PARTITIONS, &n->charged[MEMORY_PARTITIONS],
+                  s->segment_memory_bytes);
     memory_charge(b, MEMORY_PRODUCERS, &n->charged[MEMORY_PRODUCERS], s->producer_bytes);
     memory_charge(b, MEMORY_COMPACTION, &n->charged[MEMORY_COMPACTION], s->key_map_bytes);
 }
@@ -258,6 +255,7 @@ void housekeeping_start(struct node *n)
 
 void housekeeping_release(struct node *n)
 {
+    housekeeping_report_memory(n, &(struct store_stats){0});
     if (inner(n)->health != NULL)
         health_free(inner(n)->health);
     for (size_t i = 0; i < NODE_COORDINATORS; i++)

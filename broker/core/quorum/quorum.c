@@ -4,6 +4,7 @@
 #include "broker/core/quorum/quorum_inner.h"
 
 #include "broker/core/quorum/records.h"
+#include "broker/core/shard/memory_account.h"
 #include "proto/base/check.h"
 #include "proto/base/mark.h"
 #include "proto/base/memory.h"
@@ -417,6 +418,8 @@ static void decide_round(struct quorum *q)
 
 static void decide(struct quorum *q)
 {
+    if (q->decided == 0)
+        quorum_charge_memory(q);
     if (q->raft.role != RAFT_LEADER) {
         give_up_decided(q, STATUS_NOT_CONTROLLER);
         refuse_waiting(q, STATUS_NOT_CONTROLLER);
@@ -620,6 +623,7 @@ void quorum_close(struct quorum *q)
         free(f);
     }
     tally_release(&q->round.loads);
+    memory_charge(q->o.memory, MEMORY_PARTITIONS, &q->charged, 0);
     vote_file_close(&q->file);
     download_free(q);
     voters_release(&q->voters);

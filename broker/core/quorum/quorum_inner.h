@@ -119,6 +119,7 @@ struct quorum {
     TAILQ_HEAD(, flight) flights;
     size_t decided;     /* proposals of an active controller: the next ones wait */
     struct round round; /* what those that were decided together add up to */
+    size_t charged;     /* in MEMORY_PARTITIONS: the image, and what the round adds */
 
     TAILQ_HEAD(, call) calls; /* answers that came since the last turn */
     size_t asked;             /* calls that have not come back */
@@ -164,6 +165,8 @@ void fail(struct quorum *q, enum status status, const char *what);
  * A refusal leaves its sentence in the proposal's change. */
 extern const struct machine_verbs quorum_machine_verbs;
 STATUS_MUST_CHECK enum status quorum_admit_change(struct quorum *q, struct proposal *p);
+/* Between rounds: counts the image on all shards, and this broker's replicas. */
+void quorum_charge_memory(struct quorum *q);
 void tell(struct quorum *q, enum log_level level, const char *format, ...)
     __attribute__((format(printf, 3, 4)));
 

@@ -139,7 +139,25 @@ const struct machine_verbs quorum_machine_verbs = {
     .report = quorum_on_report,
 };
 
-enum { RECORD_MEMORY_BYTES = 6144 }; /* a partition, on a broker that has a replica */
+/* Measured. The store counts segments and their indexes. */
+static size_t quorum_memory_bytes(const struct quorum *q, size_t topics,
+                                  size_t partitions, size_t replicas)
+{
+    enum { TOPIC_BYTES = 512, PARTITION_BYTES = 256, REPLICA_BYTES = 5120 };
+
+    return (topics * TOPIC_BYTES + partitions * PARTITION_BYTES) *
+               memory_account_plan(q->o.memory)->shards +
+           replicas * REPLICA_BYTES;
+}
+
+void quorum_charge_memory(struct quorum *q)
+{
+    const struct tally *t = &q->o.image->tally;
+
+    memory_charge(q->o.memory, MEMORY_PARTITIONS, &q->charged,
+                  quorum_memory_bytes(q, q->o.image->by_name.count, (size_t)t->partitions,
+                                      (size_t)tally_load(t, q->o.node_id).replicas));
+}
 
 /* What the controller decides about brokers and leaders is never refused: the cluster
  * would stop working. */
@@ -158,7 +176,8 @@ enum status quorum_admit_change(struct quorum *q, struct proposal *p)
     if (c->count == 0 || !c->is_optional)
         return STATUS_OK;
     if (c->adds_partitions
-            ? memory_room(q->o.memory, MEMORY_PARTITIONS) < c->count * RECORD_MEMORY_BYTES
+            ? !memory_admit(q->o.memory, MEMORY_PARTITIONS, &q->charged,
+                            q->charged + quorum_memory_bytes(q, 0, c->count, c->count))
             : c->grows && memory_is_exhausted(q->o.memory)) {
         snprintf(c->why, sizeof c->why, "the metadata cannot grow: " MEMORY_REFUSAL);
         return STATUS_THROTTLED;

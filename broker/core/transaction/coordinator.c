@@ -6,6 +6,7 @@
 #include "broker/core/shard/metrics.h"
 #include "broker/core/transaction/coordinator_inner.h"
 #include "broker/core/transaction/transaction_invariant.h"
+#include "proto/base/amount.h"
 #include "proto/base/check.h"
 #include "proto/base/mark.h"
 #include "proto/base/memory.h"
@@ -18,6 +19,7 @@
 #include <string.h>
 
 THRESHOLD(TRANSACTIONAL_IDS_MAX, 65536, 64); /* of one coordinator */
+enum { EVICTION_LOG_MS = 3600 * 1000 };
 
 /* No group's name has a control character, so their lines are distinct. */
 #define LINE_PREFIX "\1"
@@ -184,16 +186,18 @@ static void transaction_start_removal(struct operation *op)
     free((void *)record.data);
 }
 
-/* Removes up to `max` ids that were idle for as long as the setting says; returns how
- * many. */
+/* Removes ids that were idle for as long as the setting says, until `bytes` are freed or
+ * one pass is full. Returns their bytes. */
 static size_t transaction_remove_idle(struct transaction_coordinator *tc,
-                                      enum config_key idle, size_t max)
+                                      enum config_key idle, size_t bytes)
 {
     const int64_t idle_ms = config_number(tc->node->o.config, idle);
     const struct transaction *t;
-    size_t count = 0;
+    size_t freed = 0;
 
-    for (size_t i = 0; count < max && (t = map_next(&tc->table->finished, &i)) != NULL;) {
+    bytes = amount_min(bytes, (size_t)TRANSACTIONAL_IDS_MAX / 16 * TRANSACTION_ID_BYTES);
+    for (size_t i = 0;
+         freed < bytes && (t = map_next(&tc->table->finished, &i)) != NULL;) {
         const int64_t age_ms = tc->replica->now.wall_ms - t->state.updated_ms;
         struct transaction_line line;
 
@@ -202,46 +206,58 @@ static size_t transaction_remove_idle(struct transaction_coordinator *tc,
         if (age_ms < 0 || map_get(&tc->replica->lines,
                                   bytes_of(transaction_line_key(&line, t->id))) != NULL)
             continue;
+        freed += TRANSACTION_ID_BYTES + strlen(t->id);
         transaction_enqueue(tc, t->id, NULL, transaction_start_removal);
-        count++;
     }
-    return count;
+    return freed;
 }
 
-/* Whether `count` ids in every coordinator leave as much memory for other state as they
- * take. A few always fit: removing them would free little, and fail their producers. */
-static bool transaction_ids_fit(const struct transaction_coordinator *tc, size_t count)
+/* Idle ids are a cache: they stay while the coordinator's ids fit into its share, and
+ * a new one has room. */
+static size_t transaction_excess_bytes(const struct transaction_coordinator *tc)
 {
-    struct memory_account *b = tc->node->o.memory;
-    const uint64_t bytes = (uint64_t)count * NODE_COORDINATORS * TRANSACTION_MEMORY_BYTES;
+    const struct memory_plan *plan = memory_account_plan(tc->replica->memory);
 
-    return bytes <= memory_account_plan(b)->limit / 50 ||
-           memory_room(b, MEMORY_GROUPS) >= bytes;
+    return amount_minus(tc->table->bytes, plan->cache / NODE_COORDINATORS * plan->shards);
+}
+
+static size_t transaction_evict_ids(struct transaction_coordinator *tc, size_t bytes)
+{
+    const size_t freed =
+        transaction_remove_idle(tc, CONFIG_TRANSACTION_TIMEOUT_MAX, bytes);
+
+    if (freed > 0 && tc->replica->now.mono_ms >= tc->next_eviction_log_ms) {
+        tc->next_eviction_log_ms = tc->replica->now.mono_ms + EVICTION_LOG_MS;
+        node_log(tc->node, LOG_LEVEL_INFO, "transactional_ids_evicted",
+                 "a coordinator has %zu transactional ids, and saves memory by removing "
+                 "those that were idle for transaction.max.timeout.ms",
+                 tc->table->by_id.count);
+    }
+    return freed;
 }
 
 void transaction_coordinator_expire(struct transaction_coordinator *tc)
 {
-    const size_t max = TRANSACTIONAL_IDS_MAX / 16, count = tc->table->by_id.count;
-    const size_t expired =
-        transaction_remove_idle(tc, CONFIG_TRANSACTION_ID_EXPIRATION, max);
-    size_t surplus = expired;
+    const size_t freed =
+        transaction_remove_idle(tc, CONFIG_TRANSACTION_ID_EXPIRATION, SIZE_MAX);
 
-    while (surplus < max && !transaction_ids_fit(tc, count - surplus))
-        surplus++;
-    transaction_remove_idle(tc, CONFIG_TRANSACTION_TIMEOUT_MAX, surplus - expired);
+    transaction_evict_ids(tc, amount_minus(transaction_excess_bytes(tc), freed));
 }
 
-enum status transaction_admit_id(struct transaction_coordinator *tc)
+enum status transaction_admit_id(struct operation *op)
 {
-    const size_t count = tc->table->by_id.count;
-    const bool is_full = count >= TRANSACTIONAL_IDS_MAX;
+    struct transaction_coordinator *tc = op->replica->transactions;
+    const size_t bytes = TRANSACTION_ID_BYTES + strlen(transaction_id_of(op));
+    const bool is_full = tc->table->by_id.count >= TRANSACTIONAL_IDS_MAX;
+    const size_t freed = transaction_evict_ids(
+        tc, transaction_excess_bytes(tc) > 0 ||
+                    memory_room(tc->replica->memory, MEMORY_GROUPS) < bytes
+                ? bytes
+                : is_full);
 
-    if ((is_full || !transaction_ids_fit(tc, count + 1)) &&
-        transaction_remove_idle(tc, CONFIG_TRANSACTION_TIMEOUT_MAX, 1) > 0)
-        return STATUS_OK;
-    if (!memory_room(tc->node->o.memory, MEMORY_GROUPS))
+    if (!operation_reserve(op, MEMORY_GROUPS, amount_minus(bytes, freed)))
         return STATUS_COORDINATOR_LOADING;
-    return is_full ? STATUS_POLICY_VIOLATION : STATUS_OK;
+    return is_full && freed == 0 ? STATUS_POLICY_VIOLATION : STATUS_OK;
 }
 
 /* ---- monitoring ---- */

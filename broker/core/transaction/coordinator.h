@@ -10,8 +10,6 @@
 
 struct image;
 
-enum { TRANSACTION_MEMORY_BYTES = 384 }; /* of one id, estimated */
-
 struct transaction_coordinator {
     /* Set by the owner, which also sets the replica's `transactions`. */
     struct node *node;
@@ -19,6 +17,7 @@ struct transaction_coordinator {
     struct transaction_table *table;
     struct prng *random;
 
+    int64_t next_eviction_log_ms;   /* mono */
     uint64_t shown_open, shown_old; /* its part of the gauges */
 };
 
@@ -33,8 +32,8 @@ void transaction_coordinator_start(struct transaction_coordinator *tc);
 /* These three only while it serves. The deadline is monotonic; INT64_MAX: none. */
 int64_t transaction_coordinator_deadline(const struct transaction_coordinator *tc);
 void transaction_coordinator_tick(struct transaction_coordinator *tc);
-/* Now and then, if the wall clock is trusted: removes expired ids, and idle ones if
- * memory is short. */
+/* Now and then, if the wall clock is trusted: removes expired ids, and idle ones
+ * beyond its share of memory. */
 void transaction_coordinator_expire(struct transaction_coordinator *tc);
 
 /* Once a second: updates the gauges. True if transactions are too old; `detail` then

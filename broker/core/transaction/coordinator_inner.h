@@ -24,9 +24,9 @@ void transaction_store(struct operation *op, struct transaction_state next,
 void transaction_watch_timeout(struct transaction_coordinator *tc, struct transaction *t);
 /* Aborts the open transaction, and logs that with `why`. */
 void transaction_force_abort(struct operation *op, const char *why, operation_step *then);
-/* Whether another id may be created; may remove the least recently used one.
+/* Whether the operation's id may be created; may remove the least recently used ones.
  * COORDINATOR_LOADING: no memory. POLICY_VIOLATION: too many ids. */
-enum status transaction_admit_id(struct transaction_coordinator *tc);
+enum status transaction_admit_id(struct operation *op);
 
 /* delivery.c: one attempt to write the missing markers of a decided transaction. It
  * completes the transaction or schedules another attempt. `then` runs afterwards, perhaps

@@ -66,7 +66,7 @@ void transaction_start_init(struct operation *op)
                          max_ms);
         return;
     }
-    admission = s.producer.id == 0 ? transaction_admit_id(tc) : STATUS_OK;
+    admission = s.producer.id == 0 ? transaction_admit_id(op) : STATUS_OK;
     if (admission == STATUS_COORDINATOR_LOADING) {
         operation_refuse(op, admission, "no new transactional id: " MEMORY_REFUSAL);
     } else if (admission != STATUS_OK) {

@@ -7,6 +7,7 @@
 #include "proto/record/marker.h"
 
 #include <stdlib.h>
+#include <string.h>
 
 static struct bytes transaction_key(const void *key, size_t len)
 {
@@ -73,6 +74,7 @@ static struct map *transaction_list_of(struct transaction_table *table,
 
 static void transaction_unindex(struct transaction_table *table, struct transaction *t)
 {
+    table->bytes -= t->partitions.count * TRANSACTION_PARTITION_BYTES;
     map_remove(&table->by_producer,
                transaction_key(&t->indexed_id, sizeof t->indexed_id));
     map_remove(transaction_list_of(table, t), bytes_of(t->id));
@@ -84,6 +86,7 @@ static void transaction_remove(struct transaction_table *table, struct transacti
     map_remove(&table->by_id, bytes_of(t->id));
     heap_remove(&table->due, &t->due);
     transaction_clear_partitions(t);
+    table->bytes -= TRANSACTION_ID_BYTES + strlen(t->id);
     free(t->id);
     free(t);
 }
@@ -94,6 +97,7 @@ void transaction_table_release(struct transaction_table *table)
 
     for (size_t i = 0; (t = map_next(&table->by_id, &i)) != NULL;)
         transaction_remove(table, t);
+    CHECK(table->bytes == 0);
     map_release(&table->by_id);
     map_release(&table->by_producer);
     map_release(&table->unfinished);
@@ -162,6 +166,7 @@ static enum status transaction_apply_state(struct transaction_table *table,
     if (t == NULL) {
         t = must_zalloc(sizeof *t);
         t->id = must_text(r->id);
+        table->bytes += TRANSACTION_ID_BYTES + strlen(t->id);
         CHECK(map_put(&table->by_id, bytes_of(t->id), t));
     }
     transaction_unindex(table, t);
@@ -178,6 +183,7 @@ static enum status transaction_apply_state(struct transaction_table *table,
         transaction_add_partitions(t, participants_from(r->added.data, r->added.len));
     else
         transaction_clear_partitions(t);
+    table->bytes += t->partitions.count * TRANSACTION_PARTITION_BYTES;
     DEBUG_INVARIANT(transaction_invariant, table, t, NULL);
     return STATUS_OK;
 }

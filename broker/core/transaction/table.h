@@ -55,12 +55,16 @@ struct transaction {
     struct heap_node due;   /* mono: the timeout, or the next attempt to write markers */
 };
 
+/* Memory with map entries; that of an id without its text. */
+enum { TRANSACTION_ID_BYTES = 448, TRANSACTION_PARTITION_BYTES = 96 };
+
 /* Zeroed, it is empty. */
 struct transaction_table {
     struct map by_id;                /* oldest first */
     struct map by_producer;          /* by indexed_id */
     struct map unfinished, finished; /* by id, in the order of their last change */
     struct heap due;
+    size_t bytes; /* of memory */
 };
 
 static inline bool transaction_is_decided(const struct transaction_state *s)

@@ -142,7 +142,8 @@ static void come(struct operation *op, const struct group *g, struct lobby *l)
 
     if (g == NULL && !limits_admit_group(op))
         return;
-    if (!operation_admit(op, 0, GROWTH_MEMBERS))
+    if (!operation_admit(op, 1, protobuf_c_message_get_packed_size(&q->base),
+                         GROWTH_MEMBERS))
         return;
     if (why_full != NULL) {
         operation_refuse(op, STATUS_GROUP_FULL, "%s", why_full);

@@ -249,7 +249,8 @@ static void commit_next_batch(struct operation *op)
     if (accepted == 0) {
         records_release(&records);
         operation_answer(op, &commit->answer->base);
-    } else if (operation_admit(op, machine_batch_bytes(records.items, records.count),
+    } else if (operation_admit(op, records.count,
+                               machine_batch_bytes(records.items, records.count),
                                growth)) {
         metric_add(op->c->o.metrics, METRIC_COMMITS, accepted);
         operation_propose(op, &records, commit_next_batch);

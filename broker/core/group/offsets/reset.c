@@ -447,7 +447,8 @@ static void start_plan(struct operation *op)
         return;
     }
     /* What certainly exceeds one batch is refused before any partition is asked. */
-    if (!operation_admit(op, reset->count * (strlen(op->line->key) + UUID_BYTES),
+    if (!operation_admit(op, reset->count,
+                         reset->count * (strlen(op->line->key) + UUID_BYTES),
                          GROWTH_NONE))
         return;
     keep_names(reset);

@@ -120,7 +120,7 @@ bool limits_admit_classic(struct operation *op, const char *what, size_t bytes,
                          "members of all groups take more than %d; stop some of them",
                          what, LIMITS_CLASSIC_SMALL_BYTES, LIMITS_CLASSIC_TOTAL_BYTES);
     else
-        return operation_admit(op, bytes, GROWTH_NONE);
+        return operation_admit(op, 1, bytes, GROWTH_NONE);
     return false;
 }
 

@@ -38,6 +38,7 @@ static void lobby_free(struct coordinator *c, struct lobby *l)
 
     CHECK(map_remove(&c->lobbies, bytes_of(l->group)) == l);
     heap_remove(&c->alarms, &l->alarm);
+    memory_charge(c->o.memory, MEMORY_MEMBERS, &l->charged, 0);
     for (size_t i = 0; (n = map_next(&l->expected, &i)) != NULL;)
         free(n);
     map_release(&l->joins);
@@ -59,6 +60,9 @@ void lobby_expect(struct coordinator *c, struct lobby *l, const char *id,
     memcpy(n->id, id, strlen(id) + 1);
     n->until_ms = until_ms;
     CHECK(map_put(&l->expected, bytes_of(n->id), n));
+    memory_charge(c->o.memory, MEMORY_MEMBERS, &l->charged,
+                  GROUP_BYTES + strlen(l->group) +
+                      l->expected.count * (GROUP_ITEM_BYTES + strlen(id)));
     lobby_look(c, l);
 }
 

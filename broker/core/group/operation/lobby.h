@@ -27,6 +27,7 @@ struct lobby {
     int64_t until_ms;       /* when it ends without those who have not come */
     int64_t latest_ms;      /* `first`: newcomers put it off, but not beyond this */
     int64_t sync_until_ms;  /* who has not asked for its share by then is out */
+    size_t charged;         /* in MEMORY_MEMBERS */
     struct heap_node alarm; /* in coordinator.alarms: something is over then */
 };
 

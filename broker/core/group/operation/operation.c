@@ -3,7 +3,6 @@
 
 #include "broker/core/metadata/image.h"
 #include "broker/core/settings/config.h"
-#include "broker/core/shard/memory_account.h"
 
 void operation_begin(struct coordinator *c, const char *group, struct request *r,
                      bool alone, const char *member_id, operation_step *start)
@@ -23,7 +22,8 @@ void operation_propose_only(struct coordinator *c, struct records *records)
     operation_propose(operation_new(&c->replica), records, operation_finish);
 }
 
-bool operation_admit(struct operation *op, uint64_t bytes, enum machine_growth growth)
+bool operation_admit(struct operation *op, size_t count, uint64_t bytes,
+                     enum machine_growth growth)
 {
     const struct coordinator *c = op->c;
     const struct machine_proposal proposal = {
@@ -40,8 +40,9 @@ bool operation_admit(struct operation *op, uint64_t bytes, enum machine_growth g
         operation_refuse(op, st == STATUS_AGAIN ? STATUS_COORDINATOR_LOADING : st, "%s",
                          why);
     else if (growth != GROWTH_NONE &&
-             memory_room(c->o.memory, growth == GROWTH_STORED ? MEMORY_GROUPS
-                                                              : MEMORY_MEMBERS) <= bytes)
+             !operation_reserve(op,
+                                growth == GROWTH_STORED ? MEMORY_GROUPS : MEMORY_MEMBERS,
+                                GROUP_BYTES + count * GROUP_OFFSET_BYTES + bytes))
         operation_refuse(op, STATUS_COORDINATOR_LOADING,
                          "groups cannot grow: " MEMORY_REFUSAL);
     else
@@ -52,7 +53,8 @@ bool operation_admit(struct operation *op, uint64_t bytes, enum machine_growth g
 void operation_propose_checked(struct operation *op, struct records *records,
                                enum machine_growth growth, operation_step *then)
 {
-    if (operation_admit(op, machine_batch_bytes(records->items, records->count), growth))
+    if (operation_admit(op, records->count,
+                        machine_batch_bytes(records->items, records->count), growth))
         operation_propose(op, records, then);
     else
         records_release(records);

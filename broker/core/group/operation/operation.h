@@ -41,11 +41,12 @@ struct coordinator {
         int64_t pause_ms;
         bool has_warned; /* of a freeze that the metadata does not know */
     } migration;
-    struct map patterns;      /* consumer/subscription.h */
-    size_t scanning;          /* so many of them are being matched, */
-    size_t next_pattern;      /* and this one is next */
-    uint64_t topics_version;  /* grows when topics come or go; never 0 */
-    uint64_t image_version;   /* grows when the image is replaced */
+    struct map patterns;     /* consumer/subscription.h */
+    size_t scanning;         /* so many of them are being matched, */
+    size_t next_pattern;     /* and this one is next */
+    uint64_t topics_version; /* grows when topics come or go; never 0 */
+    uint64_t image_version;  /* grows when the image is replaced */
+    size_t charged[MEMORY_PARTS];
     struct group_usage shown; /* its part of the gauges */
     int32_t seeded_epoch;     /* the leader epoch for which `random` was made */
 };
@@ -70,9 +71,10 @@ void operation_propose_only(struct coordinator *c, struct records *records);
 /* Append the records, which are released, and go on with `then` once they are applied. */
 void operation_propose(struct operation *op, struct records *records,
                        operation_step *then);
-/* Whether records of so many bytes may be proposed (machine_limits.h). If not, the
- * operation has been refused and is gone. */
-bool operation_admit(struct operation *op, uint64_t bytes, enum machine_growth growth);
+/* Whether `count` records of so many bytes may be proposed (machine_limits.h), and have
+ * memory. If not, the operation has been refused and is gone. */
+bool operation_admit(struct operation *op, size_t count, uint64_t bytes,
+                     enum machine_growth growth);
 /* operation_propose if operation_admit agrees. The records are released either way. */
 void operation_propose_checked(struct operation *op, struct records *records,
                                enum machine_growth growth, operation_step *then);

@@ -77,6 +77,12 @@ static void take_wishes(struct groups *gs, struct member *m, const Leat__Group__
     m->assignor = must_text(r->assignor);
     m->is_away = r->is_away;
     apply_protocols(gs, m, r);
+    gs->member_bytes -= m->bytes;
+    m->bytes = GROUP_BYTES + leat__group__member__get_packed_size(r) - strlen(r->group) +
+               (r->n_topics + r->n_named + r->n_protocols) * GROUP_ITEM_BYTES;
+    for (size_t i = 0; i < r->n_protocols; i++)
+        m->bytes -= r->protocols[i]->metadata.len;
+    gs->member_bytes += m->bytes;
 }
 
 /* Members of the two kinds do not mix. */
@@ -238,6 +244,9 @@ static enum status apply_assignment(struct groups *gs, const Leat__Group__Assign
     partition_set_remove(&g->held, &m->revoking);
     partition_set_add(&g->held, &assigned);
     partition_set_add(&g->held, &revoking);
+    gs->member_bytes -= m->share_bytes;
+    m->share_bytes = (assigned.count + revoking.count) * GROUP_ITEM_BYTES;
+    gs->member_bytes += m->share_bytes;
     share_replace(&m->assigned, assigned);
     share_replace(&m->revoking, revoking);
     m->epoch = r->epoch;
@@ -283,6 +292,9 @@ void apply_offset_value(struct groups *gs, struct group *g,
     o->leader_epoch = r->leader_epoch;
     take_metadata(o, r->metadata);
     o->committer = must_text(r->committer);
+    gs->stored_bytes -= o->bytes;
+    o->bytes = (uint32_t)(GROUP_OFFSET_BYTES + r->metadata.len + strlen(r->committer));
+    gs->stored_bytes += o->bytes;
     o->committed_ms = r->committed_ms;
     o->left_ms = 0;
     o->sequence = r->sequence;
@@ -326,7 +338,7 @@ static enum status apply_remove_offset(struct groups *gs,
     pending_drop_partition(gs, g, &at);
     o = offset_remove(gs, g, &at);
     if (o != NULL)
-        offset_free(o);
+        offset_free(gs, o);
     DEBUG_INVARIANT(group_invariant, gs, g);
     return STATUS_OK;
 }

@@ -77,6 +77,7 @@ void member_free(struct groups *gs, struct member *m)
     share_release(&m->gained);
     share_release(&m->reported);
     partition_epochs_release(&m->owned_since);
+    gs->member_bytes -= m->bytes + m->share_bytes;
     free(m->id);
     free(m);
     gs->member_count--;
@@ -99,6 +100,7 @@ struct group *group_new(struct groups *gs, const char *name)
     struct group *g = must_zalloc(sizeof *g);
 
     g->name = must_text(name);
+    gs->stored_bytes += GROUP_BYTES + strlen(name);
     g->assignor = must_text("");
     CHECK(map_put(&gs->by_name, bytes_of(g->name), g));
     group_update_unused(gs, g);
@@ -122,7 +124,7 @@ void group_free(struct groups *gs, struct group *g)
     for (size_t i = 0; (m = map_next(&g->members, &i)) != NULL;)
         member_free(gs, m);
     for (size_t i = 0; (o = map_next(&g->offsets, &i)) != NULL;)
-        offset_free(o);
+        offset_free(gs, o);
     for (size_t i = 0; (t = map_next(&g->offsets_by_topic, &i)) != NULL;)
         free(t);
     gs->offset_count -= g->offsets.count;
@@ -137,6 +139,7 @@ void group_free(struct groups *gs, struct group *g)
     unrest_release(&g->unrest);
     free(g->rebalance_reason);
     free(g->assignor);
+    gs->stored_bytes -= GROUP_BYTES + strlen(g->name);
     free(g->name);
     free(g);
 }
@@ -156,6 +159,7 @@ void groups_release(struct groups *gs)
 
     for (size_t i = 0; (g = map_next(&gs->by_name, &i)) != NULL;)
         group_free(gs, g);
+    CHECK(gs->stored_bytes == 0 && gs->member_bytes == 0);
     map_release(&gs->by_name);
     heap_release(&gs->sessions);
     heap_release(&gs->releases);
@@ -287,11 +291,12 @@ void offsets_remove_topic(struct groups *gs, struct group *g, struct uuid topic)
     const struct topic_offsets *t;
 
     while ((t = offsets_of_topic(g, topic)) != NULL)
-        offset_free(offset_remove(gs, g, &LIST_FIRST(&t->list)->at));
+        offset_free(gs, offset_remove(gs, g, &LIST_FIRST(&t->list)->at));
 }
 
-void offset_free(struct committed *o)
+void offset_free(struct groups *gs, struct committed *o)
 {
+    gs->stored_bytes -= o->bytes;
     free((void *)o->metadata.data);
     free(o->committer);
     free(o);

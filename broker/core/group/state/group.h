@@ -28,6 +28,10 @@
 enum {
     GROUP_NAME_MAX = 32767, /* bytes, as in Kafka's protocol */
     GROUP_NAME_FIRST = 249, /* that the first release knows */
+    /* Memory, with map entries and the allocator's overhead, but without texts: */
+    GROUP_BYTES = 1280, /* a group or a member */
+    GROUP_OFFSET_BYTES = 256,
+    GROUP_ITEM_BYTES = 48, /* a member's topic, protocol or partition */
 };
 
 struct group;
@@ -68,16 +72,17 @@ struct member {
 
     /* Soft. */
     struct group *group;
-    int64_t sequence;         /* the largest of its commits that was begun */
-    bool away;                /* it has stopped, and said that it will be back */
-    bool synced;              /* a classic member has asked what it was given */
-    bool must_rejoin;         /* a CONVERTED one has been told to */
-    int32_t converted_epoch;  /* classic again: its own epoch, until it gets another */
-    bool has_lost_topic;      /* CONVERTED: `assigned` has shrunk without a new epoch */
-    bool has_reported;        /* CONSUMER: this leader knows `reported`, */
-    struct share reported;    /* which it last said that it owns */
-    bool reported_at_step;    /* its last step answered a heartbeat with that list */
-    uint64_t matched_version; /* consumer/subscription.h */
+    size_t bytes, share_bytes; /* its part of groups.member_bytes */
+    int64_t sequence;          /* the largest of its commits that was begun */
+    bool away;                 /* it has stopped, and said that it will be back */
+    bool synced;               /* a classic member has asked what it was given */
+    bool must_rejoin;          /* a CONVERTED one has been told to */
+    int32_t converted_epoch;   /* classic again: its own epoch, until it gets another */
+    bool has_lost_topic;       /* CONVERTED: `assigned` has shrunk without a new epoch */
+    bool has_reported;         /* CONSUMER: this leader knows `reported`, */
+    struct share reported;     /* which it last said that it owns */
+    bool reported_at_step;     /* its last step answered a heartbeat with that list */
+    uint64_t matched_version;  /* consumer/subscription.h */
     int64_t matched_ms;
     struct share target;      /* what it should have, see group_settle */
     int64_t joined_ms;        /* first sign of life, mono; 0: none yet */
@@ -97,6 +102,7 @@ struct committed {
     struct topic_partition at;
     int64_t offset;
     int32_t leader_epoch;
+    uint32_t bytes;        /* its part of groups.stored_bytes */
     struct bytes metadata; /* the committer's own; its text, or whatever Kafka's say */
     char *committer;
     int64_t sequence; /* of the committer's commits; 0: it does not number them */
@@ -152,6 +158,8 @@ struct groups {
     size_t offset_count;
     TAILQ_HEAD(, group) unused; /* oldest first */
     size_t unused_count;
+    size_t stored_bytes;  /* memory of groups and committed offsets */
+    size_t member_bytes;  /* of members and pending offsets, without `classic_bytes` */
     size_t classic_bytes; /* what classic members said and were given */
     struct heap sessions; /* soft; a member that is removed leaves both */
     struct heap releases;

@@ -19,7 +19,7 @@ struct committed *offset_new(struct groups *gs, struct group *g,
 /* NULL if there is none. */
 struct committed *offset_remove(struct groups *gs, struct group *g,
                                 const struct topic_partition *at);
-void offset_free(struct committed *o);
+void offset_free(struct groups *gs, struct committed *o);
 /* Sets the committed offset, and leaves pending ones alone. */
 void apply_offset_value(struct groups *gs, struct group *g,
                         const struct topic_partition *at, const Leat__Group__Offset *r);

@@ -65,6 +65,7 @@ static void pending_drop(struct groups *gs, struct pending_offset *o)
         free(map_remove(&g->pending, pending_partition_key(&o->partition->at)));
     if (TAILQ_EMPTY(&o->producer->offsets))
         free(map_remove(&gs->pending_producers, pending_producer_key(&o->producer->id)));
+    gs->member_bytes -= GROUP_OFFSET_BYTES + o->len;
     free(o);
     gs->pending_count--;
     group_update_unused(gs, g);
@@ -176,6 +177,7 @@ void pending_add(struct groups *gs, struct group *g, const struct topic_partitio
     TAILQ_INSERT_TAIL(&o->partition->offsets, o, of_partition);
     TAILQ_INSERT_TAIL(&o->producer->offsets, o, of_producer);
     gs->pending_count++;
+    gs->member_bytes += GROUP_OFFSET_BYTES + o->len;
     group_update_unused(gs, g);
     if (replaced != NULL)
         pending_drop(gs, replaced);

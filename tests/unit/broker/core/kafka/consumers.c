@@ -92,7 +92,8 @@ struct coordinator *consumers_coordinator(void)
 {
     const int32_t partition = internal_partition_after_split("g");
 
-    return fake_wire_node(wire, node_shard_of(&groups_topic_id, partition, SHARDS))
+    return fake_wire_node(wire, node_shard_of(&groups_topic_id, partition,
+                                              fake_wire_node(wire, 0)->o.shards))
         ->coordinators[partition];
 }
 
