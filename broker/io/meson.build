@@ -54,6 +54,7 @@ broker_io_lib = static_library(
   'server/effort.c',
   'server/greeter.c',
   'server/kafka.c',
+  'server/kafka_strip.c',
   'server/moves.c',
   'server/native.c',
   'server/quota_account.c',

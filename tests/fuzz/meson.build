@@ -11,6 +11,7 @@ fuzz_targets = {
   'header': [proto_dep],
   'http': [broker_io_dep, storage_dep],
   'kafka': [proto_dep, kafka_sample_dep],
+  'kafka_strip': [proto_dep, kafka_sample_dep],
   'mqtt': [broker_core_dep, storage_dep],
   'pattern': [broker_core_dep, storage_dep],
   'principal': [principal_dep],
@@ -39,6 +40,7 @@ fuzz_extra = {
     '../../tools/leat/input/table_number.c',
     '../../tools/leat/input/text_reader.c',
   ),
+  'kafka_strip': files('../../broker/io/server/kafka_strip.c'),
   'typed': files(
     '../../tools/leat/output/format.c',
     '../../tools/leat/output/json_bytes.c',

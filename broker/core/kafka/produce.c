@@ -120,6 +120,8 @@ static void tell_topic(struct kafka_call *c, const struct kafka_ask *a, size_t t
     Leat__ProduceResult refused = LEAT__PRODUCE_RESULT__INIT;
 
     refused.error = a->request.status;
+    if (c->carrier->status)
+        refused.error_message = kafka_text("the request is too large for memory.limit");
     refused.base_offset = refused.log_start = -1;
     out->name = q->name;
     out->topic_id = q->topic_id;
@@ -233,6 +235,10 @@ KAFKA_HANDLER(produce)
 
     if (kafka_hang_up_if_isolated(c))
         return;
+    if (c->carrier->status) { /* too large: the front end has dropped its records */
+        on_produced(c, &(struct kafka_ask){.request.status = c->carrier->status});
+        return;
+    }
     c->carrier->batches = batches;
     q->transactional_id = kafka_text(produce_transactional_id(in));
     q->is_version_1 = kafka_is_transaction_version_1(c);

@@ -196,7 +196,10 @@ struct connection {
     char *quota_id;          /* owned: the client id as it was sent; or NULL */
     struct acl_client who;   /* User:ANONYMOUS until a login or a certificate tells */
     struct session *session; /* its login; NULL: it needs none */
-    struct acquaintance *acquaintance; /* with what says that it is a broker; or NULL */
+    union {                  /* owned; or NULL */
+        struct acquaintance *acquaintance; /* native: it says that it is a broker */
+        struct kafka_strip *strip;         /* Kafka: the request in front is oversized */
+    };
     TAILQ_ENTRY(connection) all_link, runnable_link, dirty_link;
     union { /* a backlog needs requests, and so a finished handshake */
         TAILQ_ENTRY(connection) backlog_link, hello_link;

@@ -5,11 +5,14 @@
  * the connection is closed, and that is what clients expect. */
 #include "broker/core/kafka/kafka.h"
 #include "broker/io/server/connection.h"
+#include "broker/io/server/kafka_strip.h"
 #include "broker/io/server/recognise.h"
 #include "broker/io/server/session_kafka.h"
 #include "proto/base/check.h"
+#include "proto/base/memory.h"
 
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
 enum {
@@ -53,16 +56,6 @@ struct header {
     struct bytes client_id;
 };
 
-/* What follows the fields has tags only in flexible versions; nobody has defined one yet.
- */
-static void skip_tags(struct reader *r)
-{
-    for (uint32_t count = read_uvarint(r); count > 0 && !r->failed; count--) {
-        read_uvarint(r);
-        read_bytes(r, read_uvarint(r));
-    }
-}
-
 static void read_header(struct reader *r, struct header *h)
 {
     const struct kafka_api *api;
@@ -74,8 +67,8 @@ static void read_header(struct reader *r, struct header *h)
     len = read_i16(r);
     h->client_id = read_bytes(r, len > 0 ? (size_t)len : 0);
     api = kafka_api(h->key);
-    if (api != NULL && h->version >= api->flexible && h->version <= api->max)
-        skip_tags(r);
+    kafka_skip_tags(r,
+                    api != NULL && h->version >= api->flexible && h->version <= api->max);
 }
 
 /* A name for logs and groups: what is not plain text stays outside. */
@@ -196,6 +189,7 @@ static void ask(struct connection *c, struct input in, size_t bytes)
         connection_finish(c, why);
         return;
     }
+    call->request.status = c->strip != NULL ? STATUS_MESSAGE_TOO_LARGE : STATUS_OK;
     kafka_note_software(c, kafka_of(call));
     connection_ask(c, call, bytes);
 }
@@ -231,20 +225,30 @@ static int kafka_company(const struct call *call)
     return key == KAFKA_PRODUCE || key == KAFKA_OFFSET_COMMIT ? key + 1 : COMPANY_NONE;
 }
 
-/* `bytes`: without the length in front. False: the connection ends. */
-static bool kafka_admits_size(struct connection *c, size_t bytes)
+/* `bytes`: without the length in front. False: the connection ends, or the request's key
+ * has not arrived. Produce gets an error instead, or its client would repeat it. */
+static bool kafka_admits_size(struct connection *c, struct input in, size_t bytes)
 {
-    const char *setting;
+    const char *setting = "frame.bytes.max";
     char why[96];
 
-    if (c->state < CONNECTION_OPEN && bytes > connection_greeting_bytes_max(c))
-        snprintf(why, sizeof why,
-                 "a request before authentication is too large; a token may have 32 KiB");
-    else if (bytes > connection_request_bytes_max(c, &setting))
-        snprintf(why, sizeof why, "a request is larger than %s: %zu bytes", setting,
-                 bytes);
-    else
-        return true;
+    if (c->state < CONNECTION_OPEN && bytes > connection_greeting_bytes_max(c)) {
+        connection_finish(
+            c, "a request before authentication is too large; a token may have 32 KiB");
+        return false;
+    }
+    if (bytes <= c->set->frame_max) {
+        if (c->strip != NULL || bytes <= connection_request_bytes_max(c, &setting))
+            return true;
+        if (in.len < LENGTH + 4)
+            return false;
+        memory_note_refusal(c->set->account, MEMORY_REQUESTS, bytes);
+        if (load_u16(in.data + LENGTH) == KAFKA_PRODUCE) {
+            c->strip = must_zalloc(sizeof *c->strip);
+            return true;
+        }
+    }
+    snprintf(why, sizeof why, "a request is larger than %s: %zu bytes", setting, bytes);
     connection_finish(c, why);
     return false;
 }
@@ -253,7 +257,7 @@ static size_t kafka_take(struct connection *c, struct input in, size_t *whole)
 {
     const bool is_bare = c->session != NULL && c->session->is_bare;
     const char *refusal;
-    size_t bytes;
+    size_t bytes, dropped;
 
     /* The last places are kept for the brokers, which speak the other language. */
     if (c->state == CONNECTION_NEW &&
@@ -270,14 +274,20 @@ static size_t kafka_take(struct connection *c, struct input in, size_t *whole)
         connection_finish(c, "a request is shorter than a request header");
         return 0;
     }
-    /* Only once for each request, because the limit changes with the memory in use. */
-    if (c->in_whole != bytes && !kafka_admits_size(c, bytes - LENGTH))
+    if (!kafka_admits_size(c, in, bytes - LENGTH))
         return 0;
+    if (c->strip != NULL &&
+        (dropped = kafka_strip_records(c->strip, c->in->data + c->in_begin, in.len)) > 0)
+        return dropped;
     if (in.len < bytes) {
-        *whole = bytes;
+        *whole = c->strip != NULL ? MEMORY_SMALL_BYTES : bytes;
+        if (in.len >= *whole)
+            connection_finish(c, "a request is larger than what memory.limit allows");
         return 0;
     }
     (is_bare ? ask_bare : ask)(c, in, bytes);
+    free(c->strip);
+    c->strip = NULL;
     return bytes;
 }
 

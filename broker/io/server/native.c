@@ -201,6 +201,8 @@ static bool read_head(struct connection *c, struct input in, struct frame *f)
                             .correlation = load_u32(in.data + 8)};
         snprintf(text, sizeof text, "the frame limit is %zu bytes (%s), this one has %u",
                  limit, setting, load_u32(in.data));
+        if (!greeting && load_u32(in.data) <= c->set->frame_max - 4)
+            memory_note_refusal(c->set->account, MEMORY_REQUESTS, load_u32(in.data));
         put_error(c, f, st, text);
         connection_finish(c, text);
     } else {

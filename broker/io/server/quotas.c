@@ -143,7 +143,7 @@ static void quota_look_up(struct quota_client *q)
 /* NULL: the connection has no limits. */
 struct quota_client *quota_client_of(struct connection *c)
 {
-    if (c->peer >= 0 || c->acquaintance != NULL ||
+    if (c->peer >= 0 || (c->acquaintance != NULL && c->protocol == &native_protocol) ||
         (c->quota == NULL && !c->set->has_quotas))
         return NULL;
     if (c->quota == NULL) {

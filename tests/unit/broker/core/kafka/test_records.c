@@ -53,6 +53,39 @@ static void produce(int16_t version, int16_t acks, const char *topic,
         writer_release(&payload[i]);
 }
 
+static void note_done(struct kafka_call *c)
+{
+    c->done = NULL;
+}
+
+START_TEST(an_oversized_request_is_refused_for_each_partition)
+{
+    struct kafka_produce_partition parts[] = {{.partition = 0}, {.partition = 1}};
+    struct kafka_produce_topic topic = {
+        .name = "t", .n_partitions = 2, .partitions = parts};
+    const struct kafka_produce_request q = {
+        .acks = (int16_t)_i, .n_topics = 1, .topics = &topic};
+    struct request r = {.status = STATUS_MESSAGE_TOO_LARGE};
+    struct kafka_call c = {.carrier = &r,
+                           .api = kafka_api(KAFKA_PRODUCE),
+                           .version = 9,
+                           .body = &q,
+                           .done = note_done};
+
+    kafka_request(fake_wire_node(w, 0), &c, fake_wire_now(w));
+    ck_assert(c.done == NULL && (c.hang_up != NULL) == (q.acks == 0));
+    for (int32_t p = 0; p < 2 && q.acks != 0; p++) {
+        const struct kafka_produce_response *a = c.answer;
+
+        ck_assert_int_eq(a->topics[0].partitions[p].partition, p);
+        ck_assert_int_eq(a->topics[0].partitions[p].error, STATUS_MESSAGE_TOO_LARGE);
+        ck_assert(strstr(a->topics[0].partitions[p].error_message, "memory.limit"));
+    }
+    kafka_release(&c);
+    arena_release(&r.arena);
+}
+END_TEST
+
 static void produce_to(const char *topic, int32_t partition, int32_t records,
                        int64_t time_ms)
 {
@@ -606,6 +639,7 @@ void add_tests(TCase *tc)
         tc, an_isolated_broker_sends_clients_away_once_it_has_nothing_to_deliver, 0, 2);
     tcase_add_loop_test(
         tc, with_stalled_metadata_only_a_failed_fetch_closes_the_connection, 0, 2);
+    tcase_add_loop_test(tc, an_oversized_request_is_refused_for_each_partition, 0, 2);
     tcase_add_test(tc, a_starting_broker_names_the_coordinator_once_it_has_joined);
     tcase_add_test(tc, batches_lie_between_the_names_of_their_partitions);
     tcase_add_test(tc, a_broker_that_stops_sends_producers_away);

@@ -5,12 +5,13 @@
 #include "tests/unit/broker/io/fake_node.h"
 #include "tests/unit/broker/io/scene.h"
 
-#include "proto/kafka/messages.h"
+#include "broker/core/kafka/kafka.h"
 #include "tests/support/suite.h"
 
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/ioctl.h>
 #include <unistd.h>
 
 static struct scene *t;
@@ -370,6 +371,109 @@ START_TEST(frames_have_a_limit)
 }
 END_TEST
 
+enum { OVERSIZED = 400000 };
+
+static void restart_with_little_memory(void)
+{
+    scene_stop(t);
+    t = scene_start_limited("1MiB", "16MiB", 2 << 20, 1);
+    scene_settle(t);
+}
+
+/* Three topics with 2, 0 and 3 partitions. The records of partition 1 make it oversized.
+ */
+static void say_oversized_produce(int16_t version, uint32_t correlation)
+{
+    static const uint8_t zeros[OVERSIZED];
+    struct kafka_produce_partition parts[] = {
+        {.partition = 0, .records.in = {zeros, 3}},
+        {.partition = 1, .records.in = {zeros, OVERSIZED}},
+        {.partition = 2},
+        {.partition = 3, .records.in = {zeros, 1}},
+        {.partition = 4, .records.in = {zeros, 2}}};
+    struct kafka_produce_topic topics[] = {
+        {.name = "a", .n_partitions = 2, .partitions = parts},
+        {.name = "b"},
+        {.name = "c", .topic_id = {{'c'}}, .n_partitions = 3, .partitions = parts + 2}};
+    const struct kafka_produce_request q = {
+        .transactional_id = "id", .acks = -1, .n_topics = 3, .topics = topics};
+    struct kafka_writer body = {.out = writer_growing()};
+
+    if (version >= kafka_api(KAFKA_PRODUCE)->flexible)
+        write_text(&body.out, "\1\7\2xy"); /* an unknown tag in the header */
+    kafka_encode(&kafka_produce_request_type, version, &q, &body);
+    say_kafka(KAFKA_PRODUCE, version, correlation, body.out.data, body.out.len);
+    writer_release(&body.out);
+}
+
+static void assert_is_stripped(const struct request *r)
+{
+    const struct kafka_produce_request *q =
+        KAFKA_BODY(produce_request, (struct kafka_call *)r->work);
+    int32_t next = 0;
+
+    ck_assert_int_eq(r->status, STATUS_MESSAGE_TOO_LARGE);
+    ck_assert_uint_eq(q->n_topics, 3);
+    ck_assert(q->topics[2].name[0] == 'c' || q->topics[2].topic_id.id[0] == 'c');
+    for (size_t i = 0; i < q->n_topics; i++)
+        for (size_t p = 0; p < q->topics[i].n_partitions; p++)
+            ck_assert(q->topics[i].partitions[p].partition == next++ &&
+                      q->topics[i].partitions[p].records.in.len == 0);
+    ck_assert_int_eq(next, 5);
+}
+
+/* Cuts at every byte before and behind the large records: one by one, then all. */
+START_TEST(an_oversized_produce_is_refused_in_its_turn)
+{
+    const int16_t versions[] = {3, 9, kafka_api(KAFKA_PRODUCE)->max};
+    const size_t edge = 120;
+
+    restart_with_little_memory();
+    say_kafka_metadata(1);
+    say_oversized_produce(versions[_i], 2);
+    say_kafka_produce(3, -1, 0);
+    ck_assert(w.len - OVERSIZED < 2 * edge);
+    for (size_t cut = 0; cut < edge; cut++) {
+        const size_t piece = cut == 0 ? 1 : cut, ends = cut == 0 ? edge : cut;
+
+        for (size_t at = 0, len; at < w.len; at += len) {
+            len = at == ends ? w.len - 2 * ends : piece;
+            ck_assert(scene_send(t, w.data + at, len));
+            for (int unread; ioctl(t->peer, TIOCOUTQ, &unread) == 0 && unread > 0;)
+                scene_settle(t);
+            ck_assert_uint_lt(scene_memory(t), OVERSIZED / 2);
+        }
+        ck_assert_uint_eq(fake_node(t->node)->kept_count, 2);
+        assert_is_stripped(TAILQ_FIRST(&fake_node(t->node)->kept));
+        fake_node_let_go(t->node, 1);
+        ck_assert_int_eq(TAILQ_FIRST(&fake_node(t->node)->kept)->status, STATUS_OK);
+        fake_node_let_go(t->node, 1);
+        ck_assert_str_eq(heard_kafka(), "1 2 3");
+        ck_assert_uint_gt(memory_take_refusal(t->set.account, MEMORY_REQUESTS),
+                          OVERSIZED);
+        t->got.len = 0;
+    }
+}
+END_TEST
+
+/* Another request, one above frame.bytes.max, and one that is large without records. */
+START_TEST(other_oversized_requests_end_the_connection)
+{
+    static const uint8_t zeros[MEMORY_SMALL_BYTES];
+
+    restart_with_little_memory();
+    say_kafka_metadata(1);
+    write_u32(&w, _i == 1 ? 101 << 20 : OVERSIZED);
+    write_i16(&w, _i == 0 ? KAFKA_METADATA : KAFKA_PRODUCE);
+    write_i16(&w, 3);
+    write_bytes(&w, zeros, _i == 2 ? sizeof zeros : 0);
+    scene_send(t, w.data, w.len);
+    ck_assert_str_eq(heard_kafka(), "1 closed");
+    ck_assert_uint_eq(memory_take_refusal(t->set.account, MEMORY_REQUESTS),
+                      _i == 1 ? 0 : OVERSIZED);
+}
+END_TEST
+
 /* A request that waits does not keep the buffer that it came in. */
 START_TEST(parked_requests_cost_little)
 {
@@ -421,6 +525,8 @@ void add_tests(TCase *tc)
     tcase_add_loop_test(tc, nonsense_ends_the_connection, 0,
                         sizeof nonsense / sizeof nonsense[0]);
     tcase_add_test(tc, frames_have_a_limit);
+    tcase_add_loop_test(tc, an_oversized_produce_is_refused_in_its_turn, 0, 3);
+    tcase_add_loop_test(tc, other_oversized_requests_end_the_connection, 0, 3);
     tcase_add_test(tc, parked_requests_cost_little);
     tcase_add_loop_test(tc, kafka_garbage_is_survived, 0, 20);
 }
