@@ -28,6 +28,7 @@ void gzip_close(void *stream, struct bytes in);
 enum status snappy_frame_compress(struct bytes in, struct writer *out);
 unfold_open snappy_frame_open;
 unfold_step snappy_frame_step;
+size_t snappy_frame_window(struct bytes in);
 void snappy_frame_close(void *stream, struct bytes in);
 /* All of it at once, where that is wanted: without a copy. */
 enum status snappy_frame_decompress(struct bytes in, size_t limit, struct writer *out);
@@ -36,10 +37,12 @@ enum status lz4_compress(struct bytes in, struct writer *out);
 enum status lz4_compress_tight(struct bytes in, struct writer *out);
 unfold_open lz4_open;
 unfold_step lz4_step;
+size_t lz4_window(struct bytes in);
 void lz4_close(void *stream, struct bytes in);
 
 enum status zstd_compress(struct bytes in, struct writer *out);
 enum status zstd_compress_tight(struct bytes in, struct writer *out);
 unfold_open zstd_open;
 unfold_step zstd_step;
+size_t zstd_window(struct bytes in);
 void zstd_close(void *stream, struct bytes in);

@@ -64,6 +64,14 @@ enum status compress_tight(enum codec codec, struct bytes in, struct writer *out
 /* ---- unfolding -----------------------------------------------------------------------
  */
 
+size_t codec_window(enum codec codec, struct bytes in)
+{
+    return codec == CODEC_ZSTD     ? zstd_window(in)
+           : codec == CODEC_SNAPPY ? snappy_frame_window(in)
+           : codec == CODEC_LZ4    ? lz4_window(in)
+                                   : 32 << 10;
+}
+
 struct unfolding {
     const struct row *row;
     void *stream;

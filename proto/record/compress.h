@@ -39,6 +39,9 @@ STATUS_MUST_CHECK enum status decompress(enum codec codec, struct bytes in, size
  * by what is asked for, never by what the stream claims of itself. */
 struct unfolding;
 
+/* The most decompressed bytes that the codec keeps at a time. `in` may be malformed. */
+size_t codec_window(enum codec codec, struct bytes in);
+
 /* `in` is borrowed. Nobody wants more than `limit` bytes of it: a codec that unfolds
  * whole blocks makes no larger one. UNSUPPORTED_COMPRESSION (for CODEC_NONE, too),
  * NO_MEMORY. */

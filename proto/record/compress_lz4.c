@@ -53,12 +53,13 @@ enum status lz4_step(void *stream, struct bytes *in, uint8_t *at, size_t *len)
  * batch. So the last one is kept for whoever comes next; the others make their own. */
 static _Atomic(LZ4F_dctx *) spare_context;
 
-/* Frames of larger blocks than Kafka's clients write would leave large buffers behind. */
-static bool has_small_blocks(struct bytes frame)
+size_t lz4_window(struct bytes in)
 {
-    enum { AT_BLOCK_DESCRIPTOR = 5, SMALL = LZ4F_max64KB << 4 };
+    enum { AT_BLOCK_DESCRIPTOR = 5 }; /* its size id is 4 for 64 KiB, up to 7 for 4 MiB */
 
-    return frame.len > AT_BLOCK_DESCRIPTOR && frame.data[AT_BLOCK_DESCRIPTOR] == SMALL;
+    return in.len > AT_BLOCK_DESCRIPTOR
+               ? (size_t)512 << 2 * (in.data[AT_BLOCK_DESCRIPTOR] >> 4 & 7)
+               : 0;
 }
 
 void *lz4_open(size_t limit)
@@ -75,7 +76,7 @@ void lz4_close(void *stream, struct bytes in)
 {
     LZ4F_dctx *context = stream;
 
-    if (has_small_blocks(in)) {
+    if (lz4_window(in) == 128 << 10) { /* larger blocks would leave large buffers */
         LZ4F_resetDecompressionContext(context);
         context = atomic_exchange(&spare_context, context);
     }

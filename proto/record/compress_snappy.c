@@ -112,6 +112,22 @@ static void take_head(struct frame *f, struct reader *r)
         read_bytes(r, MAGIC + 2 * sizeof(uint32_t));
 }
 
+size_t snappy_frame_window(struct bytes in)
+{
+    struct reader r = reader_of(in.data, in.len);
+    struct frame f;
+    size_t most = 0, len;
+
+    take_head(&f, &r);
+    while (!r.failed && reader_left(&r) > 0) {
+        const struct bytes block = read_bytes(&r, f.is_bare ? in.len : read_u32(&r));
+
+        if (!r.failed && snappy_size(block, &len) && len > most)
+            most = len;
+    }
+    return most;
+}
+
 static enum status next_block(struct frame *f, struct bytes *in)
 {
     struct reader r = reader_of(in->data, in->len);

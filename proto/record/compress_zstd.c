@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "proto/record/codecs.h"
 
+#include "proto/base/amount.h"
+
 #include <stdatomic.h>
 #include <zstd.h>
 #include <zstd_errors.h>
@@ -70,6 +72,33 @@ enum status zstd_step(void *stream, struct bytes *in, uint8_t *at, size_t *len)
     *len = to.pos;
     /* After the last frame nothing is left; a stream may have several. */
     return hint == 0 && in->len == 0 ? STATUS_OK : STATUS_AGAIN;
+}
+
+/* RFC 8878, 3.1.1. Streaming encoders declare a large window for little data, so the
+ * number of blocks bounds it, too. */
+size_t zstd_window(struct bytes in)
+{
+    enum { MAGIC = 0x28b52ffd, SINGLE_SEGMENT = 0x20, CHECKSUM = 4, RLE = 1 };
+    struct reader r = reader_of(in.data, in.len);
+    uint64_t most = 0;
+
+    while (read_u32(&r) == MAGIC) {
+        const unsigned flags = read_u8(&r),
+                       log = flags & SINGLE_SEGMENT ? 0xff : read_u8(&r);
+        uint64_t bytes = 0;
+
+        read_bytes(&r, (1u << (flags & 3)) / 2); /* dictionary id, then content size */
+        read_bytes(&r, flags >= SINGLE_SEGMENT ? 1u << (flags >> 6) : 0);
+        for (unsigned head = 0; !(head & 1) && !r.failed; bytes += ZSTD_BLOCKSIZE_MAX) {
+            head = read_u8(&r);
+            head |= (unsigned)__builtin_bswap16(read_u16(&r)) << 8;
+            read_bytes(&r, (head >> 1 & 3) == RLE ? 1 : head >> 3);
+        }
+        read_bytes(&r, flags & CHECKSUM);
+        most =
+            amount_max(most, amount_min(bytes, (uint64_t)(8 + log % 8) << (7 + log / 8)));
+    }
+    return r.failed ? most : 128 << 20; /* a skippable or legacy frame */
 }
 
 /* The window of a frame is the peer's word: the library sets aside up to 128 MiB of

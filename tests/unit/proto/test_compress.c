@@ -35,6 +35,28 @@ static struct bytes view(const struct writer *w)
     return (struct bytes){w->data, w->len};
 }
 
+START_TEST(the_window_follows_from_the_headers)
+{
+    static const size_t windows[] = {32 << 10, 32 << 10, 128 << 10, 384 << 10};
+    /* Two RLE blocks in a window of 128 MiB, then the magic of a skippable frame. */
+    uint8_t frame[] = "\x28\xb5\x2f\xfd\0\x88\2\0\1x\3\0\1x\x50\x2a\x4d\x18";
+
+    for (enum codec c = CODEC_GZIP; c <= CODEC_ZSTD; c++) {
+        struct writer out = packed(c, sample(300000));
+
+        ck_assert_uint_eq(codec_window(c, view(&out)), windows[c - 1]);
+        for (out.len = 0; out.len < 40; out.len++)
+            ck_assert_uint_le(codec_window(c, view(&out)), windows[c - 1]);
+        writer_release(&out);
+    }
+    ck_assert_uint_eq(codec_window(CODEC_ZSTD, (struct bytes){frame, 14}), 256 << 10);
+    ck_assert_uint_eq(codec_window(CODEC_ZSTD, (struct bytes){frame, 18}), 128 << 20);
+    frame[5] = 0x34;
+    ck_assert_uint_eq(codec_window(CODEC_ZSTD, (struct bytes){frame, 14}), 96 << 10);
+    ck_assert_uint_eq(codec_window(CODEC_SNAPPY, bytes_of("\3\10abc")), 3);
+}
+END_TEST
+
 START_TEST(what_goes_in_comes_out)
 {
     static const size_t sizes[] = {0, 1, 100, 65535, 65536, 65537, 300000};
@@ -291,6 +313,7 @@ END_TEST
 
 void add_tests(TCase *tc)
 {
+    tcase_add_test(tc, the_window_follows_from_the_headers);
     tcase_add_test(tc, what_goes_in_comes_out);
     tcase_add_test(tc, lz4_frame_is_what_kafka_expects);
     tcase_add_test(tc, snappy_is_framed_as_java_does);
