@@ -113,7 +113,11 @@ struct slice bulk_keep(struct log *log, uint64_t position, struct bytes batch)
     s->loose_bytes += len;
     s->kept_bytes += len;
     s->space_owed += len;
-    return slice_of(&b->buf, at, len);
+    const struct slice kept = slice_of(&b->buf, at, len);
+
+    if (b->pool == NULL) /* a large buffer must not outlive its batch */
+        drop_filling(s);
+    return kept;
 }
 
 void bulk_forget(struct log *log, const struct hot *h)

@@ -121,7 +121,7 @@ static enum status open_store(struct node *n)
         .journal_files_max = (unsigned)config_number(c, CONFIG_JOURNAL_FILES),
         .hot_bytes = (uint64_t)config_number(c, CONFIG_HOT_BYTES),
         .batch_bytes = memory_account_plan(n->o.memory)->batches,
-        .decompressed_bytes = 2 * memory_item_max(n->o.memory) / 8,
+        .decompressed_bytes = memory_account_plan(n->o.memory)->limit / 8,
         .index_bytes = memory_account_plan(n->o.memory)->cache,
         .producer_bytes = memory_account_plan(n->o.memory)->producers,
         .reserve_bytes = (uint64_t)config_number(c, CONFIG_DISK_RESERVE),

@@ -48,9 +48,8 @@ static char *explain(struct arena *arena, const struct produce_part *part)
         return answer_constant(part->reason);
     if (part->status == STATUS_MESSAGE_TOO_LARGE && part->verified == part->status)
         return answer_constant(
-            "the batch decompresses to more than 1/16 of the broker's "
-            "memory.limit, or in a restore 1/2 divided by the shards; send smaller "
-            "batches, or raise it");
+            "the broker's memory.limit is too low to decompress or store "
+            "the batch; send smaller batches, or raise it");
     if (part->status == STATUS_THROTTLED && part->head.producer_id >= PRODUCER_SINGLE_USE)
         return answer_constant("the idempotency keys of the last five minutes fill their "
                                "part of the broker's memory.limit");
@@ -149,13 +148,10 @@ static Leat__ProduceResponse *make_answer(struct produce *p)
 static void answer(struct produce *p)
 {
     Leat__ProduceResponse *a = make_answer(p);
-    size_t bytes = 0;
 
-    for (size_t i = 0; i < p->count; i++) {
-        bytes += p->parts[i].batch_bytes;
+    for (size_t i = 0; i < p->count; i++)
         free(p->parts[i].blames);
-    }
-    request_used(p->request, (struct request_use){.produced = bytes});
+    request_used(p->request, (struct request_use){.produced = p->bytes});
     for (size_t i = 0; i < p->group_count; i++)
         request_used_shard(p->request, p->groups[i].shard, p->groups[i].count);
     if (a != NULL)

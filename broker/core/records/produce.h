@@ -7,7 +7,7 @@
  *
  * While the journal has no room for a group, it waits (room.h) before it is looked at:
  * the request's time-out counts for both waits together, and what did not find room in
- * time is not stored. */
+ * time is not stored. The store copies a large group in steps, as it has memory. */
 #pragma once
 
 #include "broker/core/metadata/image.h"
@@ -35,7 +35,6 @@ struct produce_part {
     struct ack_waiter waiter;
 
     enum status status;
-    bool refused;       /* not appended */
     int64_t limit;      /* that the batch exceeded */
     const char *reason; /* a constant sentence for `status`, or NULL */
     bool needs_level;   /* MESSAGE_TOO_LARGE: for brokers of the release before */
@@ -57,6 +56,9 @@ struct produce_look {
     TAILQ_ENTRY(produce_group) link;
     size_t at; /* this part, */
     struct survey survey;
+    struct memory_hold hold; /* for a codec's window, then for a large batch's copy */
+    struct memory_wait wait;
+    size_t window_max;
 };
 
 struct produce_group {
@@ -66,8 +68,9 @@ struct produce_group {
     unsigned shard;
     struct produce_part **parts;
     size_t count;
-    size_t blamed;       /* records of all parts, */
-    int64_t blame_bytes; /* and what was looked at once more to find them */
+    size_t appended, step_end; /* parts that are stored or refused; after the next step */
+    size_t blamed;             /* records of all parts, */
+    int64_t blame_bytes;       /* and what was looked at once more to find them */
     struct produce_transaction
         *transaction; /* NULL: the request has no transactional id */
     struct produce_look look;
@@ -87,6 +90,7 @@ struct produce {
     int64_t timeout_ms;
     struct produce_part *parts; /* in the order of the request */
     size_t count;
+    size_t bytes; /* of all batches */
     struct produce_group *groups;
     size_t group_count;
     size_t away; /* groups that are not done */
@@ -110,7 +114,8 @@ bool produce_enter(struct node *n, struct produce_group *g); /* it was looked in
 void produce_group_done(struct produce_group *g);
 
 /* produce_look.c: are there compressed records that take long to be looked into, or is
- * the client's turn not there yet? Then produce_enter follows in a later turn. */
+ * the client's turn or the memory not there yet? Then produce_enter follows in a later
+ * turn. */
 bool produce_look_first(struct node *n, struct produce_group *g);
 /* Batch and records are as they must be: part->head and part->records tell of them. */
 enum status produce_verify(struct produce_part *part);
@@ -133,6 +138,7 @@ enum status produce_transaction_admit(struct node *n, struct partition *p,
 enum status produce_apply_rules(struct produce_part *part, const struct topic *topic,
                                 const struct topic_config *defaults, int64_t wall_ms);
 
-/* produce_append.c: append it now, or refuse all of it with `refused`. True when nothing
- * has to wait until it is safe. */
-bool produce_append(struct node *n, struct produce_group *g, enum status refused);
+/* produce_append.c: append the parts before `end` now, or refuse them with `refused`.
+ * True when those were the last, and nothing has to wait until it is safe. */
+bool produce_append(struct node *n, struct produce_group *g, size_t end,
+                    enum status refused);

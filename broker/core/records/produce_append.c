@@ -115,7 +115,7 @@ static void on_safe(struct ack_waiter *w, enum status status)
 
     part->status = status;
     CHECK(g->waiting > 0);
-    if (--g->waiting > 0)
+    if (--g->waiting > 0 || g->appended < g->count)
         return;
     timer_stop(g->node, &g->deadline);
     produce_end_wait(g);
@@ -260,7 +260,7 @@ static bool follows_refused(const struct produce_group *g, size_t i)
     if (i == 0)
         return false;
     before = g->parts[i - 1];
-    return before->refused && before->partition == part->partition &&
+    return before->status && before->partition == part->partition &&
            uuid_equal(before->topic_id, part->topic_id);
 }
 
@@ -279,18 +279,27 @@ static enum status part_refusal(struct node *n, const struct produce_part *part,
                                                                     : STATUS_NOT_LEADER;
 }
 
-bool produce_append(struct node *n, struct produce_group *g, enum status refused)
+bool produce_append(struct node *n, struct produce_group *g, size_t end,
+                    enum status refused)
 {
-    for (size_t i = 0; i < g->count; i++) {
+    CHECK(g->appended < end && end <= g->count);
+    for (size_t i = g->appended; i < end; i++) {
         struct produce_part *part = g->parts[i];
 
         part->status = refused                 ? part_refusal(n, part, refused)
                        : follows_refused(g, i) ? STATUS_AFTER_REFUSED
                                                : append(n, g, part);
-        part->refused = part->status != STATUS_OK;
-        if (part->refused)
+        if (part->status)
             note_refused(n, part);
     }
+    g->appended = end;
+    if (end < g->count)
+        return false;
+    /* The copy outlives the request until it is in its segment. */
+    if (g->look.hold.bytes > 0 && n->records->overdraft.bytes == 0 && !n->stopping)
+        n->records->overdraft = g->look.hold;
+    else if (g->look.hold.bytes > 0)
+        memory_hold_set(node_memory(n), &g->look.hold, 0);
     if (g->waiting == 0)
         return true;
     if (g->awaits_replicas)

@@ -3,43 +3,43 @@
  * What consumers could not read later is not stored, so batches are looked into when they
  * come. What was not compressed is as long as what was sent; the rest may unfold to much
  * more. Little of it is looked into at once; more, in slices, while others are served.
- * What one client sends goes on in its order. */
+ * What one client sends goes on in its order.
+ *
+ * A group that needs slices, or has a large item, first reserves work memory for its
+ * largest: a codec's window, or the one batch by which the store may exceed its share. */
 #include "broker/core/records/produce.h"
 
 #include "broker/core/metadata/image.h"
 #include "broker/core/records/produce_restore.h"
 #include "broker/core/settings/config.h"
 #include "broker/core/settings/topic_config.h"
+#include "proto/base/amount.h"
 #include "proto/base/check.h"
+#include "proto/base/mark.h"
 #include "storage/store/compact.h"
-#include "proto/base/threshold.h"
 
 #include <string.h>
 
 enum {
     /* What a batch may unfold to where nobody has to unfold it again. */
     RECORDS_MAX = 1024 * 1024 * 1024,
+    DECODER_BYTES = 256 * 1024, /* besides the window */
 };
-
-/* So many clients' batches go on at a time: each may need a window of 128 MiB. */
-THRESHOLD(LOOKS_MAX, 16, 1);
-
-/* Their windows take at most a quarter of the memory limit, but one batch does not hold
- * up all others. */
-static bool produce_may_look(const struct node *n)
-{
-    const uint64_t batch_max = memory_item_max(n->o.memory) / 8;
-    const uint64_t window = batch_max < (128 << 20) ? batch_max : 128 << 20;
-    const size_t looks = n->records->looks;
-
-    return looks < LOOKS_MAX &&
-           (looks < 2 || (looks + 1) * n->o.shards * window / 4 <= batch_max);
-}
 
 static bool is_compressed(const struct produce_part *part)
 {
     return part->batch_bytes >= BATCH_HEADER &&
            (load_u16(part->batch + BATCH_AT_ATTRIBUTES) & BATCH_CODEC_MASK) != CODEC_NONE;
+}
+
+static size_t produce_window(const struct produce_part *part)
+{
+    if (!is_compressed(part))
+        return 0;
+    return DECODER_BYTES +
+           codec_window(load_u16(part->batch + BATCH_AT_ATTRIBUTES) & BATCH_CODEC_MASK,
+                        (struct bytes){part->batch + BATCH_HEADER,
+                                       part->batch_bytes - BATCH_HEADER});
 }
 
 /* Restored batches may have gaps, which only a survey accepts. */
@@ -67,25 +67,28 @@ static void set_verified(struct produce_part *part, enum status status)
 {
     part->verified = status == STATUS_NO_MEMORY ? STATUS_THROTTLED : status;
     part->is_verified = true;
+    if (status == STATUS_MESSAGE_TOO_LARGE)
+        memory_note_refusal(part->group->node->o.memory, MEMORY_REQUESTS,
+                            amount_max(part->batch_bytes, produce_window(part)));
 }
 
-/* Compaction, Snappy and zstd can need memory for all that a batch decompresses to. A
- * backup may be from a higher limit, so a restore gets as much as can be spared. */
+/* A window takes no more memory than what is decompressed into it. Compaction holds
+ * several whole copies on each shard, without a reservation. */
 static size_t produce_records_max(const struct node *n, const struct topic *topic,
                                   struct produce_part *part)
 {
     const bool is_compacted =
         topic_value(topic, &n->o.config->topic_defaults, TOPIC_KEY_CLEANUP_POLICY) &
         CLEANUP_COMPACT;
-    const int codec = part->head.attributes & BATCH_CODEC_MASK;
     const size_t most = is_compacted ? COMPACT_RECORDS_MAX : RECORDS_MAX;
-    const uint64_t batch_max = memory_item_max(n->o.memory) /
-                               (part->group->produce->is_restore ? n->o.shards : 8);
+    const size_t window_max = part->group->look.window_max;
+    size_t fits =
+        window_max < most && window_max < produce_window(part) ? window_max : most;
 
-    part->is_limited_by_memory =
-        (is_compacted || codec == CODEC_SNAPPY || codec == CODEC_ZSTD) &&
-        batch_max < most;
-    return part->is_limited_by_memory ? batch_max : most;
+    if (is_compacted && !part->group->produce->is_restore)
+        fits = amount_min(fits, memory_account_plan(n->o.memory)->limit / 16);
+    part->is_limited_by_memory = fits < most;
+    return fits;
 }
 
 /* Are there records to unfold? */
@@ -169,7 +172,7 @@ static bool look_at_parts(const struct node *n, struct produce_group *g, int64_t
     for (; look->at < g->count; look->at++) {
         struct produce_part *part = g->parts[look->at];
 
-        if (!produce_needs_survey(part))
+        if (!produce_needs_survey(part) || part->is_verified)
             continue;
         if (!look_into(n, part, &look->survey, bytes))
             return false;
@@ -178,16 +181,46 @@ static bool look_at_parts(const struct node *n, struct produce_group *g, int64_t
     return true;
 }
 
-/* Whoever waits, as far as there is room. */
-static void start_looks(struct node *n)
+static void produce_on_memory(struct memory_wait *w)
 {
-    struct work *w;
+    struct produce_group *g = container_of(w, struct produce_group, look.wait);
 
-    while (produce_may_look(n) && (w = TAILQ_FIRST(&n->records->looks_waiting)) != NULL) {
-        TAILQ_REMOVE(&n->records->looks_waiting, w, link);
-        n->records->looks++;
-        work_start(n, w);
-    }
+    MARK("a produce request waits for memory");
+    for (size_t i = 0; w->bytes == 0 && i < g->count; i++)
+        set_verified(g->parts[i], STATUS_REQUEST_TIMED_OUT);
+    work_start(g->node, &g->look.work);
+}
+
+/* The request and its work memory count as one item, which may also use the account's
+ * margin. Returns how much to reserve. A size that a setting demands may never fit. */
+static size_t produce_limit_work(const struct node *n, struct produce_group *g)
+{
+    const struct memory_plan *plan = memory_account_plan(n->o.memory);
+    const size_t most = memory_seen_item_max(node_memory(n));
+    const size_t item =
+        most > plan->configured_item ? most : amount_min(most, plan->limit / 2);
+    const size_t margin = amount_max(plan->limit - plan->pool, plan->configured_item);
+
+    g->look.window_max = amount_minus(item, amount_minus(g->produce->bytes, margin));
+    for (struct produce_part **at = g->parts; at < g->parts + g->count; at++)
+        if ((*at)->batch_bytes > amount_max(g->look.window_max, margin) &&
+            !is_refused(n, *at, image_topic_by_id(n->image, (*at)->topic_id)))
+            set_verified(*at, STATUS_MESSAGE_TOO_LARGE);
+    return amount_max(amount_minus(item, g->produce->bytes), plan->medium + 1);
+}
+
+static void produce_start_look(struct node *n, struct produce_group *g)
+{
+    struct memory_wait *w = &g->look.wait;
+
+    w->least = amount_min(w->least, produce_limit_work(n, g));
+    w->hold = &g->look.hold;
+    w->hold->kind = MEMORY_WORK;
+    w->ready = produce_on_memory;
+    if (n->stopping || memory_reserve(node_memory(n), w, n->now.mono_ms))
+        work_start(n, &g->look.work);
+    else
+        end_survey(&g->look.survey); /* it begins again */
 }
 
 static bool go_on(struct node *n, struct work *w, int64_t *bytes)
@@ -198,11 +231,11 @@ static bool go_on(struct node *n, struct work *w, int64_t *bytes)
         return true;
     end_survey(&g->look.survey);
     TAILQ_REMOVE(&n->records->looked_into, g, look.link);
-    n->records->looks--;
+    if (g->room.bytes <= memory_account_plan(n->o.memory)->medium)
+        memory_hold_set(node_memory(n), &g->look.hold, 0);
     next = first_of(n, g->produce->request->host);
     if (next != NULL)
-        TAILQ_INSERT_TAIL(&n->records->looks_waiting, &next->look.work, link);
-    start_looks(n);
+        produce_start_look(n, next);
     if (produce_enter(n, g))
         produce_group_done(g);
     return false;
@@ -222,13 +255,17 @@ static bool look_at_once(struct node *n, struct produce_group *g)
 bool produce_look_first(struct node *n, struct produce_group *g)
 {
     const bool waits = first_of(n, g->produce->request->host) != NULL;
+    size_t *need = &g->look.wait.least;
 
+    for (size_t i = 0; i < g->count; i++)
+        *need = amount_max(
+            *need, amount_max(g->parts[i]->batch_bytes, produce_window(g->parts[i])));
+    g->look.window_max = SIZE_MAX;
     g->look.work.run = go_on;
-    if (!waits && look_at_once(n, g))
+    if (!waits && *need <= memory_account_plan(n->o.memory)->medium && look_at_once(n, g))
         return false;
     TAILQ_INSERT_TAIL(&n->records->looked_into, g, look.link);
     if (!waits)
-        TAILQ_INSERT_TAIL(&n->records->looks_waiting, &g->look.work, link);
-    start_looks(n);
+        produce_start_look(n, g);
     return true;
 }

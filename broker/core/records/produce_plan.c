@@ -154,6 +154,8 @@ static enum status plan_groups(struct node *n, struct produce *p)
         part->group =
             group_of(p, node_shard_of(&part->topic_id, part->partition, n->o.shards));
         part->group->count++;
+        part->group->room.bytes += part->batch_bytes;
+        p->bytes += part->batch_bytes;
     }
     for (size_t i = 0; i < p->group_count; i++) {
         p->groups[i].parts = slots;

@@ -28,22 +28,39 @@ static void look(struct node *n)
 {
     const struct store_fill fill = store_fill(n->store);
 
+    if (n->records->overdraft.bytes > 0 && (fill.memory > 0 || n->stopping))
+        memory_hold_set(node_memory(n), &n->records->overdraft, 0);
     room_look(&n->records->room,
               (struct room_state){fill.free, fill.written, fill.released, fill.memory,
                                   fill.small_memory});
 }
 
-static void wait_over(struct produce_group *g)
+/* A step is one batch, or as many as make a medium item of the memory account. */
+static void produce_plan_step(struct produce_group *g)
 {
-    timer_stop(g->node, &g->deadline);
-    metric_set(g->node->o.metrics, METRIC_PRODUCES_WAITING,
-               --g->node->records->producing);
+    size_t bytes = g->parts[g->step_end++]->batch_bytes;
+
+    while (g->step_end < g->count && bytes + g->parts[g->step_end]->batch_bytes <=
+                                         memory_account_plan(g->node->o.memory)->medium)
+        bytes += g->parts[g->step_end++]->batch_bytes;
+    g->room.later_bytes = g->room.bytes - bytes;
 }
 
 static void go_on(struct produce_group *g, enum status refused)
 {
-    wait_over(g);
-    if (produce_append(g->node, g, refused))
+    struct node *n = g->node;
+
+    if (g->room.bytes > 0 && !refused) {
+        MARK("a produce request is appended in steps");
+        produce_append(n, g, g->step_end, STATUS_OK);
+        produce_plan_step(g);
+        return;
+    }
+    if (g->room.bytes > 0)
+        room_leave(&n->records->room, &g->room);
+    timer_stop(n, &g->deadline);
+    metric_set(n->o.metrics, METRIC_PRODUCES_WAITING, --n->records->producing);
+    if (produce_append(n, g, g->count, refused))
         produce_group_done(g);
 }
 
@@ -52,7 +69,6 @@ static void on_deadline(struct node *n, struct timer *t)
     struct produce_group *g = container_of(t, struct produce_group, deadline);
 
     MARK("produce timed out in wait for room in the journal");
-    room_leave(&n->records->room, &g->room);
     go_on(g, STATUS_REQUEST_TIMED_OUT);
 }
 
@@ -70,12 +86,11 @@ bool produce_enter(struct node *n, struct produce_group *g)
     const enum status refused =
         produce_is_abandoned(g) ? STATUS_REQUEST_TIMED_OUT : refusal(n);
 
-    g->room = (struct room_wait){.client = bytes_of(g->produce->request->host)};
-    for (size_t i = 0; i < g->count; i++)
-        g->room.bytes += g->parts[i]->batch_bytes;
+    g->room.client = bytes_of(g->produce->request->host);
+    produce_plan_step(g);
     look(n);
     if (refused || room_enter(&n->records->room, &g->room))
-        return produce_append(n, g, refused);
+        return produce_append(n, g, g->count, refused);
     n->records->crowded = true;
     g->deadline.fire = on_deadline;
     timer_set(n, &g->deadline, g->until_ms);
@@ -89,17 +104,13 @@ void produces_run(struct node *n)
     struct room_wait *w;
 
     look(n);
-    while (refused && (w = room_any(&n->records->room)) != NULL) {
-        room_leave(&n->records->room, w);
+    while (refused && (w = room_any(&n->records->room)) != NULL)
         go_on(container_of(w, struct produce_group, room), refused);
-    }
     while ((w = room_next(&n->records->room)) != NULL) {
         struct produce_group *g = container_of(w, struct produce_group, room);
-        const bool is_abandoned = produce_is_abandoned(g);
 
-        go_on(g, is_abandoned ? STATUS_REQUEST_TIMED_OUT : STATUS_OK);
-        if (is_abandoned)
-            look(n); /* it has not used its room */
+        go_on(g, produce_is_abandoned(g) ? STATUS_REQUEST_TIMED_OUT : STATUS_OK);
+        look(n); /* refused batches have not used their room */
     }
     store_note_room_awaited(n->store, room_any(&n->records->room) != NULL &&
                                           !n->records->room.lacks_memory);

@@ -11,7 +11,6 @@ struct records *records_new(void)
     struct records *r = must_zalloc(sizeof *r);
 
     TAILQ_INIT(&r->looked_into);
-    TAILQ_INIT(&r->looks_waiting);
     TAILQ_INIT(&r->ready);
     TAILQ_INIT(&r->parked);
     record_time_reader_init(&r->time_reader);
@@ -42,7 +41,8 @@ void records_stop(struct node *n)
 
 bool records_are_ready(const struct node *n)
 {
-    return !TAILQ_EMPTY(&n->records->ready);
+    return !TAILQ_EMPTY(&n->records->ready) ||
+           (!TAILQ_EMPTY(&n->records->room.waiting) && !n->records->room.exhausted);
 }
 
 bool records_were_crowded(struct node *n)

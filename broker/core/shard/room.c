@@ -108,18 +108,20 @@ static struct room_client *client_of(struct room *r, struct bytes name)
     return c;
 }
 
-static bool take(struct room *r, struct room_client *c, uint64_t bytes)
+static bool take(struct room *r, struct room_client *c, struct room_wait *w)
 {
     struct room_state *s = &r->state;
     const uint64_t has = held(r, c);
+    const uint64_t bytes = w->bytes - (w->bytes > s->memory ? w->later_bytes : 0);
 
-    if ((bytes <= SMALL_BYTES ? s->small_memory : s->memory) == 0) {
+    if ((w->bytes <= SMALL_BYTES ? s->small_memory : s->memory) == 0) {
         r->lacks_memory = true;
         return false;
     }
     if (s->free == 0 || (has > 0 && has + bytes > s->free))
         return false;
     hold(r, c, bytes);
+    w->bytes -= bytes;
     s->free = amount_minus(s->free, bytes);
     s->memory = amount_minus(s->memory, bytes);
     s->small_memory = amount_minus(s->small_memory, bytes);
@@ -132,9 +134,10 @@ bool room_enter(struct room *r, struct room_wait *w)
 
     CHECK(w->of == NULL);
     if (TAILQ_EMPTY(&c->waits)) {
-        if (r->lacks_memory && w->bytes > SMALL_BYTES && !TAILQ_EMPTY(&r->waiting))
+        if ((w->later_bytes > 0 && w->bytes > r->state.memory) ||
+            (r->lacks_memory && w->bytes > SMALL_BYTES && !TAILQ_EMPTY(&r->waiting)))
             r->exhausted = false; /* room_next decides, in the order of their turns */
-        else if (take(r, c, w->bytes))
+        else if (take(r, c, w))
             return true;
         TAILQ_INSERT_TAIL(&r->waiting, c, link);
     }
@@ -153,9 +156,10 @@ struct room_wait *room_next(struct room *r)
     TAILQ_FOREACH (c, &r->waiting, link) {
         struct room_wait *w = TAILQ_FIRST(&c->waits);
 
-        if (!take(r, c, w->bytes))
+        if (!take(r, c, w))
             continue;
-        room_leave(r, w);
+        if (w->bytes == 0)
+            room_leave(r, w);
         if (!TAILQ_EMPTY(&c->waits)) {
             TAILQ_REMOVE(&r->waiting, c, link);
             TAILQ_INSERT_TAIL(&r->waiting, c, link);

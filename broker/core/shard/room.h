@@ -12,7 +12,7 @@
  * client sends goes on in its order; clients take turns.
  *
  * Records also wait while the store has no memory for them. Then only small requests pass
- * those that wait.
+ * those that wait. A request that exceeds that memory is admitted in steps.
  *
  * Whoever waits embeds a room_wait and sees to it that the wait ends: with room_next, or
  * with room_leave when its time is over. */
@@ -26,8 +26,9 @@
 struct room_client;
 
 struct room_wait {
-    struct bytes client; /* its name; stays where it is while it waits */
-    uint64_t bytes;
+    struct bytes client;    /* its name; stays where it is while it waits */
+    uint64_t bytes;         /* that are not admitted yet */
+    uint64_t later_bytes;   /* of them, behind the next step */
     struct room_client *of; /* private; NULL: it does not wait */
     TAILQ_ENTRY(room_wait) link;
 };
@@ -38,7 +39,7 @@ struct room_state {
     uint64_t written;  /* the newest group that anything was put into, */
     uint64_t released; /* and the newest that segments have */
     /* Bytes that may still be appended before the store is out of memory; there is more
-     * for small requests. One request may exceed it. */
+     * for small requests. One step may exceed it. */
     uint64_t memory, small_memory;
 };
 
@@ -65,7 +66,8 @@ void room_look(struct room *r, struct room_state now);
 
 /* True: there is room, and it is taken. False: `w` waits from now on. */
 bool room_enter(struct room *r, struct room_wait *w);
-/* The next that has waited and finds room now, which is taken; NULL: nobody. */
+/* The next that has waited and finds room now, which is taken; NULL: nobody. If it
+ * still has `bytes`, it waits on, and the caller sets `later_bytes` anew. */
 struct room_wait *room_next(struct room *r);
 /* Somebody who waits, whether there is room or not; NULL: nobody does. */
 struct room_wait *room_any(const struct room *r);

@@ -3,6 +3,7 @@ foreach name, how : {
   'leader': pure,
   'partition_invariant': fake_storage + {'sources': '../replication/fleet.c'},
   'produce': fake_storage,
+  'produce_memory': fake_storage + {'link_args': '-Wl,--wrap=store_fill'},
   'produce_restore': fake_storage,
   'record_time': sim_storage,
   'requests': fake_storage + {'dependencies': fake_storage['dependencies'] + [fail_alloc_dep]},

@@ -155,6 +155,7 @@ START_TEST(large_batches_wait_for_the_upgrade)
     fake_wire_said(w);
     fake_wire_node(w, 0)->image->level = LEVEL_OLDEST;
     ask_produce(w, &q);
+    fake_wire_step(w);
     fake_wire_node(w, 0)->image->level = LEVEL_NEWEST;
     ask_produce(w, &q);
     fake_wire_run(w);

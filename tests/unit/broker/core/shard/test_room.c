@@ -18,6 +18,7 @@ static struct {
     uint64_t sizes[1000]; /* by group */
     struct room_wait waits[WAITS];
     size_t count;
+    uint64_t asked[WAITS];
     char said[512];
 } t;
 
@@ -32,11 +33,12 @@ static void look(void)
 static void written(const struct room_wait *w)
 {
     const size_t len = strlen(t.said);
+    const uint64_t bytes = t.asked[w - t.waits];
 
-    t.held += w->bytes;
-    t.sizes[++t.written] = w->bytes;
+    t.held += bytes;
+    t.sizes[++t.written] = bytes;
     snprintf(t.said + len, sizeof t.said - len, "%s %d, ", (const char *)w->client.data,
-             (int)w->bytes);
+             (int)bytes);
 }
 
 static void ask(const char *client, uint64_t bytes)
@@ -44,6 +46,7 @@ static void ask(const char *client, uint64_t bytes)
     struct room_wait *w = &t.waits[t.count++ % WAITS];
 
     *w = (struct room_wait){.client = bytes_of(client), .bytes = bytes};
+    t.asked[w - t.waits] = bytes;
     look();
     if (room_enter(&t.room, w))
         written(w);

@@ -2,7 +2,6 @@
  *
  * A few bytes can ask for much work. It is done in slices, and others are served in
  * between. */
-#include "broker/core/records/records_inner.h"
 #include "broker/core/shard/node_state.h"
 #include "tests/unit/broker/core/asks.h"
 #include "tests/support/suite.h"
@@ -112,27 +111,6 @@ static void produce_from_many(const char *topic)
     }
 }
 
-/* However many clients send batches that unfold to much: only some of them are worked on
- * at a time, as each needs memory, and all have their turn. */
-START_TEST(many_clients_need_no_more_memory)
-{
-    struct node *n = fake_wire_node(w, 0);
-
-    ask_create(w, "t", 1);
-    fake_wire_run(w);
-    produce_from_many("t");
-    ck_assert_uint_eq(n->records->looks, 16);
-    ck_assert(!TAILQ_EMPTY(&n->records->looks_waiting));
-    fake_wire_run(w);
-    ck_assert_uint_eq(fake_wire_open_requests(w), 0);
-    ck_assert_uint_eq(n->records->looks, 0);
-    fake_wire_said(w);
-    ask_list(w, "t", 0, -1);
-    fake_wire_run(w);
-    ck_assert_ptr_nonnull(strstr(fake_wire_said(w), "offset=120 "));
-}
-END_TEST
-
 /* What is being looked into when the broker stops is refused, not forgotten. */
 START_TEST(a_stop_ends_long_work)
 {
@@ -189,6 +167,5 @@ void add_tests(TCase *tc)
     tcase_add_test(tc, others_are_answered_while_a_time_is_looked_up);
     tcase_add_test(tc, one_question_unfolds_only_so_much);
     tcase_add_test(tc, others_are_answered_while_keys_are_looked_for);
-    tcase_add_test(tc, many_clients_need_no_more_memory);
     tcase_add_test(tc, a_stop_ends_long_work);
 }
