@@ -30,7 +30,7 @@ static size_t socket_budget_share(const struct connections *s)
 
 size_t socket_budget_excess(const struct connections *s)
 {
-    return amount_minus(s->socket_unsent, memory_free(s->memory) / 4 /
+    return amount_minus(s->socket_unsent, memory_free(s->memory) / 2 /
                                               memory_account_plan(s->account)->shards);
 }
 

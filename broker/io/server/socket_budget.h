@@ -10,7 +10,7 @@
 
 enum { SOCKET_SHARE_MIN = 4096 };
 
-/* By how much the shard's output in sockets exceeds its part: a quarter of what is free.
+/* By how much the shard's output in sockets exceeds its part: half of what is free.
  */
 size_t socket_budget_excess(const struct connections *s);
 

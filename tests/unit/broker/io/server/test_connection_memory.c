@@ -295,7 +295,7 @@ START_TEST(a_slow_reader_behind_a_large_socket_buffer_stays)
 }
 END_TEST
 
-START_TEST(socket_buffers_above_a_quarter_throttle_writes_to_clients)
+START_TEST(socket_buffers_above_their_part_throttle_writes_to_clients)
 {
     static const struct {
         size_t excess;
@@ -311,7 +311,7 @@ START_TEST(socket_buffers_above_a_quarter_throttle_writes_to_clients)
     uint8_t piece[65536];
 
     scene_pass(t, MEMORY_CHECK_MS);
-    t->set.socket_unsent = memory_free(t->set.memory) / 4 / 2 + cases[_i].excess;
+    t->set.socket_unsent = memory_free(t->set.memory) / 2 / 2 + cases[_i].excess;
     atomic_store(&t->total, cases[_i].connections);
     c->peer = cases[_i].peer;
     send_burst(t, c);
@@ -435,7 +435,7 @@ void add_tests(TCase *tc)
     tcase_add_loop_test(tc, a_small_heap_is_trimmed_more_often, 0, 2);
     tcase_add_test(tc, only_the_newest_connections_are_kept_for_their_refusal);
     tcase_add_loop_test(tc, a_slow_reader_behind_a_large_socket_buffer_stays, 0, 2);
-    tcase_add_loop_test(tc, socket_buffers_above_a_quarter_throttle_writes_to_clients, 0,
+    tcase_add_loop_test(tc, socket_buffers_above_their_part_throttle_writes_to_clients, 0,
                         4);
     tcase_add_test(tc, a_throttled_connection_that_is_reset_is_closed);
     tcase_add_test(tc, a_pause_is_forgotten_after_its_output_has_become_negligible);
