@@ -49,10 +49,7 @@ static void close_socket(struct link *l)
     output_release(&l->out);
     secure_free(l->out.secure);
     output_init(&l->out);
-    if (l->in != NULL)
-        buf_unref(l->in);
-    l->in = NULL;
-    l->in_begin = l->in_end = 0;
+    link_release_input(l);
     l->greeted = l->readable = l->writable = l->writing = false;
 }
 

@@ -81,6 +81,8 @@ struct link {
     struct output out;
     struct buf *in;
     size_t in_begin, in_end;
+    struct memory_hold hold; /* for an `in` that exceeds the store's share */
+    struct memory_wait wait;
     bool greeted; /* the preface has come */
     struct acquaintance acquaintance;
     struct outgoings waiting; /* for the link to open */
@@ -113,6 +115,7 @@ struct peers {
 struct link *link_new(struct peers *p, int32_t to, const struct endpoint *at,
                       enum lane lane);
 void link_free(struct link *l);
+void link_release_input(struct link *l);
 void link_send(struct link *l, struct outgoing *out, struct instant now);
 void link_run(struct link *l, struct instant now);
 void link_flush(struct link *l);

@@ -254,8 +254,39 @@ static bool make_room(struct link *l)
     return true;
 }
 
-static void let_go(struct link *l)
+static void link_on_memory(struct memory_wait *w)
 {
+    struct link *l = container_of(w, struct link, wait);
+
+    event_add(&l->read, NULL);
+    l->readable = l->peers->noted = true;
+}
+
+/* A follower asks for less than its store's share, but each link may bring one larger
+ * batch. False: reading pauses, at most until the call times out. */
+static bool link_reserve_input(struct link *l)
+{
+    const struct peers_options *o = &l->peers->o;
+    struct memory_shard *memory = memory_account_shard(o->memory, o->shard);
+    const size_t whole = whole_bytes(l);
+
+    if (memory == NULL || l->lane != LANE_BULK || whole <= l->hold.bytes ||
+        whole <= memory_account_plan(o->memory)->batches)
+        return true;
+    memory_hold_set(memory, &l->hold, 0);
+    l->hold.kind = MEMORY_WORK;
+    l->wait = (struct memory_wait){&l->hold, whole, .ready = link_on_memory};
+    if (memory_reserve(memory, &l->wait, l->peers->now.mono_ms))
+        return true;
+    event_del(&l->read);
+    return l->readable = false;
+}
+
+void link_release_input(struct link *l)
+{
+    memory_cancel(&l->wait);
+    memory_hold_set(memory_account_shard(l->peers->o.memory, l->peers->o.shard), &l->hold,
+                    0);
     buf_unref(l->in);
     l->in = NULL;
     l->in_begin = l->in_end = 0;
@@ -265,10 +296,11 @@ static void let_go(struct link *l)
  * again for the next one: fresh memory costs more than what is written into it. */
 static void clear(struct link *l)
 {
-    if (l->in != NULL && l->in->capacity > CHUNK_HUGE && buf_is_unique(l->in))
+    if (l->in != NULL && l->in->capacity > CHUNK_HUGE && buf_is_unique(l->in) &&
+        l->hold.bytes == 0)
         l->in_begin = l->in_end = 0;
     else
-        let_go(l);
+        link_release_input(l);
 }
 
 static void lose(struct link *l, enum status st)
@@ -326,7 +358,7 @@ static bool read_some(struct link *l)
 
 void link_receive(struct link *l)
 {
-    for (int i = 0; i < READS_PER_TURN && read_some(l); i++) {
+    for (int i = 0; i < READS_PER_TURN && link_reserve_input(l) && read_some(l); i++) {
         if (!l->greeted)
             take_preface(l);
         while (l->fd >= 0 && l->greeted && take_frame(l)) {
@@ -344,5 +376,5 @@ void link_receive(struct link *l)
 void link_trim(struct link *l, int64_t since_ms)
 {
     if (l->in != NULL && l->in_begin == l->in_end && l->heard_ms < since_ms)
-        let_go(l);
+        link_release_input(l);
 }

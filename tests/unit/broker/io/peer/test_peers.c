@@ -70,6 +70,31 @@ START_TEST(large_answers_share_memory)
 }
 END_TEST
 
+START_TEST(an_answer_above_the_stores_share_waits_for_memory)
+{
+    struct memory_account *account =
+        memory_account_new(memory_plan_make(32 << 20, 1, 0), NULL);
+    struct asked *a;
+
+    pair->peers->o.memory = account;
+    pair->forgetful = true;
+    memory_sample(account, 32 << 20);
+    assert_end(ask_records(2 << 20), STATUS_OK);
+    a = ask_records(7 << 20);
+    while (a->ends == 0 && memory_oldest_wait_ms(account) == INT64_MAX)
+        pair_turn();
+    ck_assert_uint_eq(a->ends, 0);
+    if (_i)
+        peers_stop(pair->peers);
+    memory_sample(account, 0);
+    memory_run(memory_account_shard(account, 0), pair->peers->now.mono_ms);
+    assert_end(a, _i ? STATUS_CLOSED : STATUS_OK);
+    ck_assert_uint_eq(memory_used(account, MEMORY_REQUESTS), 0);
+    pair->peers->o.memory = NULL;
+    memory_account_free(account);
+}
+END_TEST
+
 /* A refusal comes with its sentence. */
 START_TEST(refusals_are_told)
 {
@@ -473,6 +498,7 @@ void add_tests(TCase *tc)
     tcase_add_test(tc, whoever_is_there_may_be_asked);
     tcase_add_test(tc, records_arrive_whole);
     tcase_add_test(tc, large_answers_share_memory);
+    tcase_add_loop_test(tc, an_answer_above_the_stores_share_waits_for_memory, 0, 2);
     tcase_add_test(tc, refusals_are_told);
     tcase_add_test(tc, calls_share_a_lane);
     tcase_add_test(tc, polls_hold_nobody_up);
