@@ -688,9 +688,7 @@ static void gather(struct log_read *read)
 
         if (b->next <= read->from)
             continue;
-        if (stops && b->next > log->gap_from)
-            break;
-        if (b->base >= read->upto)
+        if ((stops && b->next > log->gap_from) || b->base >= read->upto)
             break;
         if (read->bytes + b->size > read->max_bytes && !whole) {
             read->oversized_bytes = read->bytes == 0 ? b->size : 0;
