@@ -25,9 +25,10 @@ void index_release(struct index *x)
 
 static void thin(struct index *x)
 {
+    const uint32_t step = x->evicted > x->count ? 1 : 2; /* it may be sparse already */
     uint32_t kept = 0;
 
-    for (uint32_t i = 0; i<x->count; i += x->evicted> x->count ? 1 : 2)
+    for (uint32_t i = 0; i < x->count; i += step)
         x->entries[kept++] = x->entries[i];
     x->count = kept;
     x->evicted =

@@ -296,8 +296,8 @@ bool produce_append(struct node *n, struct produce_group *g, size_t end,
     if (end < g->count)
         return false;
     /* The copy outlives the request until it is in its segment. */
-    if (g->look.hold.bytes > 0 && n->records->overdraft.bytes == 0 && !n->stopping)
-        n->records->overdraft = g->look.hold;
+    if (g->look.hold.bytes > 0 && n->records->large_batch.bytes == 0 && !n->stopping)
+        n->records->large_batch = g->look.hold;
     else if (g->look.hold.bytes > 0)
         memory_hold_set(node_memory(n), &g->look.hold, 0);
     if (g->waiting == 0)

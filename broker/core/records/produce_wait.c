@@ -28,8 +28,8 @@ static void look(struct node *n)
 {
     const struct store_fill fill = store_fill(n->store);
 
-    if (n->records->overdraft.bytes > 0 && (fill.memory > 0 || n->stopping))
-        memory_hold_set(node_memory(n), &n->records->overdraft, 0);
+    if (n->records->large_batch.bytes > 0 && (fill.memory > 0 || n->stopping))
+        memory_hold_set(node_memory(n), &n->records->large_batch, 0);
     room_look(&n->records->room,
               (struct room_state){fill.free, fill.written, fill.released, fill.memory,
                                   fill.small_memory});

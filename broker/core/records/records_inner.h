@@ -18,9 +18,9 @@ struct records {
     bool crowded;       /* somebody had to wait for it since the last look */
     uint64_t producing; /* requests that wait for the disk */
     TAILQ_HEAD(, produce_group) looked_into;
-    struct memory_hold overdraft; /* for a batch that exceeds the store's memory */
-    struct build build;           /* for batches of plain records */
-    uint64_t sticky;              /* rotates the partition of keyless records */
+    struct memory_hold large_batch; /* for a batch that exceeds the store's memory */
+    struct build build;             /* for batches of plain records */
+    uint64_t sticky;                /* rotates the partition of keyless records */
 
     TAILQ_HEAD(, fetch) ready;  /* woken: look again at the end of the turn */
     TAILQ_HEAD(, fetch) parked; /* all that wait, woken or not */

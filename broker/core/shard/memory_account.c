@@ -114,20 +114,22 @@ static size_t memory_sum_lane(const struct memory_account *a, struct memory_view
     return unused;
 }
 
-/* The store's share counts while it is unused, too. Buffers keep a sixth of the limit
- * even beside state that was stored under a higher one. */
+/* The store's share counts while it is unused, too. The largest item leaves room for the
+ * credits and for ordinary charges. An eighth of the limit fits even beside state that
+ * was stored under a higher one. */
 static struct memory_view memory_view_locked(const struct memory_account *a)
 {
     const struct memory_plan *p = &a->plan;
-    const size_t store = p->batches * p->shards;
+    const size_t store = p->batches * p->shards, slack = p->limit / 32 * 5;
     struct memory_view v = {0};
     size_t taken = 0, promised = 0, capacity;
 
     for (enum memory_part part = 0; part < MEMORY_PARTS; part++)
         *(memory_part_row(part)->is_persistent ? &v.persistent : &taken) +=
             amount_minus(a->parts[part], part == MEMORY_RECORDS ? store : 0);
-    capacity = amount_max(amount_minus(p->pool, store + v.persistent), p->limit / 6);
-    v.item_max = capacity / 4 * 3;
+    capacity =
+        amount_max(amount_minus(p->pool, store + v.persistent), slack + p->limit / 8);
+    v.item_max = capacity - amount_max(capacity / 4, slack);
     for (size_t kind = 0; kind < MEMORY_CLASSES; kind++) {
         const struct memory_wait *w = TAILQ_FIRST(&a->queues[kind][MEMORY_LARGE].waits);
 

@@ -212,13 +212,16 @@ static size_t transaction_remove_idle(struct transaction_coordinator *tc,
     return freed;
 }
 
-/* Idle ids are a cache: they stay while the coordinator's ids fit into its share, and
- * a new one has room. */
+/* Idle ids stay while they leave twice their size for other state, or fit into a cache.
+ */
 static size_t transaction_excess_bytes(const struct transaction_coordinator *tc)
 {
     const struct memory_plan *plan = memory_account_plan(tc->replica->memory);
 
-    return amount_minus(tc->table->bytes, plan->cache / NODE_COORDINATORS * plan->shards);
+    return amount_minus(tc->table->bytes,
+                        amount_max(plan->cache * plan->shards,
+                                   memory_room(tc->replica->memory, MEMORY_GROUPS) / 2) /
+                            NODE_COORDINATORS);
 }
 
 static size_t transaction_evict_ids(struct transaction_coordinator *tc, size_t bytes)

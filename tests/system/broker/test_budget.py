@@ -37,27 +37,27 @@ class Budget(SystemTest):
             self.assertLess(node.start().metrics()["leat_memory_limit_bytes"], 400000 << 10)
             node.stop()
 
-    def test_requests_above_their_share_are_refused_with_the_cause(self):
+    def test_requests_above_the_maximum_are_refused_with_the_cause(self):
         self.start("32MiB")
-        self.assertEqual(self.node.metrics()["leat_memory_request_max_bytes"], 4 * MIB)
-        for path, body in (f"{RECORDS}?lines=true", b"x\n" * 90000), ("/v1/topics", b" " * 60000):
+        self.assertIn(self.node.metrics()["leat_memory_request_max_bytes"] // MIB, (16, 17))
+        for path, body in (f"{RECORDS}?lines=true", b"x\n" * 90000), ("/v1/topics", b" " * 600000):
             self.assertIn("memory.limit",
                           str(self.api.fails(413, "BODY_TOO_LARGE", "POST", path, body)))
-        for protocol, too_large in (leat_swarm.Native, 4_300_000), (leat_swarm.Kafka, 14 * MIB):
-            for size, is_stored in (3_900_000, True), (too_large, False):
+        for protocol in leat_swarm.Native, leat_swarm.Kafka:
+            for size, is_stored in (14 * MIB, True), (18 * MIB, False):
                 with Swarm(protocol(self.node), 1, leat_swarm.produce, size, 1) as swarm:
                     counts = swarm.counts
                     until(lambda counts=counts: counts.stored + counts.refused + counts.closed)
                     self.assertEqual(counts.stored > 0, is_stored)
 
-    def test_kafka_producers_send_backlogs_of_a_third_of_the_limit(self):
+    def test_kafka_producers_send_backlogs_of_half_of_the_limit(self):
         self.start("64MiB")
-        with Swarm(leat_swarm.Kafka(self.node), 2, leat_swarm.produce, 21 * MIB, 1) as swarm:
+        with Swarm(leat_swarm.Kafka(self.node), 2, leat_swarm.produce, 32 * MIB, 1) as swarm:
             until(lambda: swarm.counts.stored >= 3)
 
     def test_libleat_learns_the_request_limit(self):
         self.start("32MiB")
-        answer = self.node.leat("produce", "t", input="x" * 5_000_000)
+        answer = self.node.leat("produce", "t", input="x" * 20_000_000)
         self.assertEqual(answer.returncode, 1, answer.stderr)
 
     def test_connections_are_refused_until_others_leave(self):
@@ -78,14 +78,14 @@ class Budget(SystemTest):
         self.start("32MiB")
         protocol = leat_swarm.Kafka(self.node)
         stopped = connect(self, protocol.address)
-        stopped.sendall(protocol.write_request(3_900_000, 0)[:3_000_000])
-        with Swarm(protocol, 1, leat_swarm.produce, 3_900_000, 1) as swarm:
+        stopped.sendall(protocol.write_request(12 * MIB, 0)[:3_000_000])
+        with Swarm(protocol, 1, leat_swarm.produce, 12 * MIB, 1) as swarm:
             until(lambda: swarm.counts.stored)
         self.assertIn("stopped in a large request", self.node.log())
 
     def test_partitions_that_do_not_fit_are_refused(self):
         self.start("32MiB")
-        answer = self.node.leat("topic", "create", "wide", "-p", "2000", "--timeout", "3s")
+        answer = self.node.leat("topic", "create", "wide", "-p", "3000", "--timeout", "3s")
         self.assertIn("memory.limit", answer.stderr)
 
     def test_a_compacted_topic_refuses_a_batch_that_it_could_not_compact(self):
@@ -97,7 +97,7 @@ class Budget(SystemTest):
             self.assertEqual(answer.returncode, status, answer.stderr)
         self.assertIn("memory.limit", answer.stderr)
 
-    def test_large_batches_are_limited_by_their_codec_and_restored_all_the_same(self):
+    def test_large_batches_need_only_their_window_and_are_restored(self):
         def produce(node, codec, size):
             return node.leat("produce", "t", "-X", f"compression.type={codec}", input="x" * size)
 
@@ -105,8 +105,7 @@ class Budget(SystemTest):
         source, backup = self.broker("source"), f"{self.directory}/backup"
         source.leat("topic", "create", "t", "-p", "1", check=True)
         for codec in "snappy", "zstd":
-            self.assertEqual(produce(self.node, codec, 2_000_000).returncode, 0)
-            self.assertIn("memory.limit", produce(self.node, codec, 2_200_000).stderr)
+            self.assertEqual(produce(self.node, codec, 10_000_000).returncode, 0)
             self.assertEqual(produce(source, codec, 2_200_000).returncode, 0)
         source.leat("backup", "t", "-f", backup, check=True)
         self.node.leat("topic", "delete", "t", "--yes", check=True)

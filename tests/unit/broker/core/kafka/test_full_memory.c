@@ -238,7 +238,9 @@ START_TEST(only_idle_ids_beyond_their_share_are_removed_and_that_is_logged_once)
 
     create_ids(200);
     consumers_restart_broker();
-    fill(MEMORY_PARTITIONS, _i ? 12 : 0);
+    consumers_pass_ms(2 * (int64_t)TXN_TIMEOUT_MS);
+    ck_assert_uint_eq(count_ids(), 200);
+    fill(MEMORY_PARTITIONS, _i ? 12 : 10);
     consumers_pass_ms(2 * (int64_t)TXN_TIMEOUT_MS);
     ck_assert_uint_lt(share - memory_used(account, MEMORY_GROUPS), 500);
     expect_logged("has 200 transactional ids");

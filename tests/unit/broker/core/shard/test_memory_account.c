@@ -272,7 +272,8 @@ START_TEST(clients_and_state_share_a_limit_and_each_part_keeps_some)
     ck_assert(memory_admit(account, MEMORY_TLS, &tls, 16 * MIB));
     ck_assert_uint_eq(memory_room(account, MEMORY_TLS), 0);
     memory_charge(account, MEMORY_GROUPS, &groups, 300 * MIB);
-    ck_assert_uint_ge(memory_item_max(account), 32 * MIB - 4);
+    ck_assert_uint_eq(memory_item_max(account), 32 * MIB);
+    ck_assert_uint_eq(fill(MEMORY_INPUT, 32 * MIB), 1);
     ck_assert(memory_admit(account, MEMORY_GROUPS, &groups, 299 * MIB));
 }
 END_TEST
