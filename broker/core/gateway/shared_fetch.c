@@ -223,6 +223,6 @@ const struct shared_output *shared_fetch_keep_output(const struct gateway_step *
     CHECK(shared_fetch_wants_output(s));
     f->outputs[f->output_count] =
         (struct shared_output){shared_fetch_copy(f, key), shared_fetch_copy(f, state),
-                               shared_bytes_take(out, &f->home->shared_bytes)};
+                               shared_bytes_take(out, node_memory(f->home))};
     return &f->outputs[f->output_count++];
 }

@@ -370,7 +370,6 @@ void mqtt_client_tick(struct mqtt_client *c, bool has_new_metadata)
     if (c->state == CLIENT_OPEN && node_cannot_route(c->node))
         mqtt_client_close(c, mqtt_cannot_route);
     mqtt_subscriber_tick(c, has_new_metadata);
-    mqtt_claim_tick(c);
     mqtt_outbox_tick(c);
     mqtt_session_tick(c);
     mqtt_inbox_continue(c);

@@ -3,7 +3,6 @@
  * What the files of a client share. */
 #pragma once
 
-#include "broker/core/mqtt/claim.h"
 #include "broker/core/mqtt/client.h"
 #include "broker/core/mqtt/hub.h"
 #include "broker/core/mqtt/rules.h"
@@ -93,21 +92,23 @@ struct mqtt_outbox {
     size_t open_count, open_capacity;
     size_t missing; /* open ones whose records have to be read again */
     uint16_t last_id, receive_max;
+    size_t refused_bytes; /* nothing is read again until it has room for so many */
+    struct memory_wait wait;
+    struct memory_hold grant; /* of `wait`, until the message has been read again */
+    int64_t granted_ms;       /* mono */
 };
 
-/* `load`: mqtt_hub_load, without the message in question. */
-bool mqtt_outbox_accepts(const struct mqtt_client *c, size_t load);
+/* Whether its queue has room for a message of that size. */
+bool mqtt_outbox_accepts(const struct mqtt_client *c, size_t bytes);
 /* Enough for a scan to be worth it. */
 bool mqtt_outbox_has_room(const struct mqtt_client *c);
 /* For a message that has to be read again. The queue and other such messages do not
  * count, since they may wait for that message. */
-bool mqtt_outbox_accepts_missing(const struct mqtt_client *c, size_t load);
-/* No message waits in it, and the socket takes more. */
-bool mqtt_outbox_is_drained(const struct mqtt_client *c);
-/* Of retained messages that are not acknowledged. It keeps at least their names. */
-size_t mqtt_outbox_open_retained_bytes(const struct mqtt_outbox *o);
-/* The size of the queue that each client may have while memory is short. */
-size_t mqtt_outbox_short_bytes(void);
+bool mqtt_outbox_accepts_missing(const struct mqtt_client *c, size_t bytes);
+/* Reserves output in the empty hold `to`. False: mqtt_outbox_send follows the wait. */
+bool mqtt_outbox_reserve(struct mqtt_client *c, struct memory_hold *to, size_t bytes);
+/* Ends a wait for up to `bytes`, and returns its grant. */
+void mqtt_outbox_end_wait(struct mqtt_client *c, size_t bytes);
 /* Takes a reference, and copies the identifiers. */
 void mqtt_outbox_add(struct mqtt_client *c, struct mqtt_queued item);
 /* The lowest offset from `from` on that an earlier connection has sent, and that has to
@@ -185,6 +186,7 @@ struct mqtt_subscriber {
     struct mqtt_subscription *paged;
     const struct mqtt_topic *paged_topic;
     struct writer after, page_end; /* the last name that has left; the page's `next` */
+    struct memory_hold page;       /* while it is requested */
     bool has_page;
     uint32_t needed_bytes; /* of the next message, which did not fit; or 0 */
 
@@ -305,7 +307,6 @@ struct mqtt_client {
     struct mqtt_inbox inbox;
     struct mqtt_outbox outbox;
     struct mqtt_subscriber subscriber;
-    struct mqtt_claim claim;
 };
 
 extern const struct mqtt_error mqtt_taken_over, mqtt_session_lost, mqtt_cannot_route;

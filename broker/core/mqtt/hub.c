@@ -27,39 +27,40 @@ struct mqtt_delivery *mqtt_delivery_new(struct node *n,
     struct buf *buf;
 
     write_reserve(&all, sizeof *d + len);
-    buf = shared_bytes_take(&all, &n->delivery_bytes).buf;
+    buf = shared_bytes_take(&all, node_memory(n)).buf;
     d = (void *)buf->data;
-    *d = (struct mqtt_delivery){
-        .refs = 1, .bytes = {buf, buf->data + sizeof *d, len}, .content = *content};
+    *d = (struct mqtt_delivery){.bytes = {buf, buf->data + sizeof *d, len},
+                                .content = *content};
     mqtt_message_move(&d->content.message, buf->data + sizeof *d);
     return d;
 }
 
 void mqtt_delivery_unref(struct mqtt_delivery *d)
 {
-    if (d != NULL && --d->refs == 0)
+    if (d != NULL)
         buf_unref(d->bytes.buf);
 }
 
-/* ---- memory ---- */
-
-size_t mqtt_hub_load_with(const struct mqtt_shard *s, size_t delivery_bytes)
+struct mqtt_delivery *mqtt_delivery_of_retained(struct mqtt_shard *s,
+                                                const Leat__MqttMessage *m)
 {
-    return (s->node->shared_bytes + s->queue_bytes + delivery_bytes) /
-           (memory_account_plan(s->node->o.memory)->cache / 50 + 1);
-}
+    const struct mqtt_content content = mqtt_content_from_wire(m);
+    struct buf *known = map_get(&s->retained, content.message.topic);
+    struct mqtt_delivery *d = known != NULL ? (void *)known->data : NULL;
 
-size_t mqtt_hub_load(const struct mqtt_shard *s)
-{
-    return mqtt_hub_load_with(s, s->node->delivery_bytes);
-}
-
-/* What remains if `d` is refused. If a message could cause its own refusal, it would be
- * read again without end. */
-static size_t hub_load_without(const struct mqtt_shard *s, const struct mqtt_delivery *d)
-{
-    return mqtt_hub_load_with(s, s->node->delivery_bytes -
-                                     (d->refs == 1 ? d->bytes.buf->capacity : 0));
+    /* An offset can be used again, for example by a new topic of the same name. */
+    if (d != NULL && d->partition == m->partition && d->offset == m->offset &&
+        d->content.expires_ms == content.expires_ms && d->content.message.qos == m->qos &&
+        bytes_equal(d->content.message.properties, content.message.properties) &&
+        bytes_equal(d->content.message.payload, content.message.payload)) {
+        buf_ref(known);
+        return d;
+    }
+    d = mqtt_delivery_new(s->node, &content);
+    d->partition = m->partition;
+    d->offset = m->offset;
+    shared_bytes_index(d->bytes.buf, &s->retained, d->content.message.topic);
+    return d;
 }
 
 /* ---- cursors ---- */
@@ -107,7 +108,7 @@ static bool cursor_wants_scan(const struct mqtt_interest *in, int32_t partition,
     return cursor->state == CURSOR_BEHIND && !in->is_denied &&
            (has_room ||
             (cursor->next < cursor->sent_below &&
-             mqtt_outbox_accepts_missing(in->client, mqtt_hub_load(in->client->shard))));
+             mqtt_outbox_accepts_missing(in->client, in->client->outbox.refused_bytes)));
 }
 
 static void topic_wake(struct mqtt_topic *t)
@@ -222,7 +223,7 @@ void mqtt_hub_seek_missing(struct mqtt_client *c)
 {
     struct mqtt_interest *in;
 
-    if (c->outbox.missing > 0 && mqtt_outbox_accepts_missing(c, mqtt_hub_load(c->shard)))
+    if (c->outbox.missing > 0 && mqtt_outbox_accepts_missing(c, c->outbox.refused_bytes))
         SLIST_FOREACH (in, &c->subscriber.interests, of_client)
             if (in->behind_count > 0)
                 topic_wake(in->topic);
@@ -236,6 +237,9 @@ struct hub_match {
     int32_t partition;
     int64_t offset;
     const struct batch *batch;
+    struct mqtt_content content;    /* in the record and the shard's scratch memory */
+    size_t bytes;                   /* of that; 0: it is not decoded yet */
+    struct mqtt_delivery *delivery; /* its copy, once a client has reserved the memory */
 };
 
 static void hub_on_match(void *ctx, struct mqtt_trie_entry *e)
@@ -273,46 +277,61 @@ static void hub_note_served(struct mqtt_client *c)
     c->subscriber.is_served = true;
 }
 
-static void cursor_stay_behind(struct mqtt_interest *in, const struct mqtt_delivery *d)
+static void cursor_stay_behind(struct mqtt_interest *in, const struct hub_match *m)
 {
     MARK("an MQTT subscriber falls behind");
-    in->cursors[d->partition].next = d->offset;
-    cursor_set_state(in, d->partition, CURSOR_BEHIND);
+    in->client->outbox.refused_bytes = m->bytes;
+    in->cursors[m->partition].next = m->offset;
+    cursor_set_state(in, m->partition, CURSOR_BEHIND);
+}
+
+static void hub_decode_record(struct hub_match *m, const struct record *r)
+{
+    if (m->bytes > 0)
+        return;
+    m->content = mqtt_content_of(r, &m->topic->shard->properties);
+    m->bytes = mqtt_message_bytes(&m->content.message);
+}
+
+/* False: there is no copy yet, and the client waits for its memory. */
+static bool hub_copy_record(struct hub_match *m, struct mqtt_client *c)
+{
+    struct memory_hold hold = {0};
+
+    if (m->delivery == NULL && mqtt_outbox_reserve(c, &hold, m->bytes)) {
+        m->delivery = mqtt_delivery_new(c->node, &m->content);
+        m->delivery->topic = m->topic;
+        m->delivery->generation = m->topic->generation;
+        m->delivery->partition = m->partition;
+        m->delivery->offset = m->offset;
+        memory_hold_set(node_memory(c->node), &hold, 0);
+    }
+    if (m->delivery != NULL)
+        mqtt_outbox_end_wait(c, m->bytes);
+    return m->delivery != NULL;
 }
 
 /* Messages of QoS 0 are not kept for clients that are offline. */
-static void hub_offer(struct mqtt_client *c, struct mqtt_delivery *d, int64_t timestamp)
+static void hub_offer(struct mqtt_client *c, struct hub_match *m, int64_t timestamp)
 {
     const struct mqtt_match *match = &c->subscriber.match;
-    const struct mqtt_cursor *cursor = &match->interest->cursors[d->partition];
-    const struct mqtt_message *m = &d->content.message;
+    const struct mqtt_cursor *cursor = &match->interest->cursors[m->partition];
+    const struct mqtt_message *message = &m->content.message;
+    const uint8_t qos = message->qos < match->qos ? message->qos : match->qos;
     struct bytes identifiers = {c->subscriber.identifiers.data,
                                 c->subscriber.identifiers.len};
-    const struct mqtt_queued item = {d, m->qos < match->qos ? m->qos : match->qos,
-                                     m->is_retained && match->keeps_retain, &identifiers};
 
     hub_note_served(c);
-    if (item.qos == 0 && cursor->is_backlog && timestamp < c->session.connected_ms)
+    if (qos == 0 && cursor->is_backlog && timestamp < c->session.connected_ms)
         return;
-    if (mqtt_subscriber_is_held(c) ||
-        !mqtt_outbox_accepts(c, hub_load_without(c->shard, d)) ||
-        !mqtt_claim_delivery(c, d))
-        cursor_stay_behind(match->interest, d);
+    if (mqtt_subscriber_is_held(c) || !mqtt_outbox_accepts(c, m->bytes) ||
+        !hub_copy_record(m, c))
+        cursor_stay_behind(match->interest, m);
     else
-        mqtt_outbox_add(c, item);
-}
-
-static struct mqtt_delivery *hub_delivery_of(struct mqtt_topic *t, int32_t partition,
-                                             const struct record *r)
-{
-    const struct mqtt_content content = mqtt_content_of(r, &t->shard->properties);
-    struct mqtt_delivery *d = mqtt_delivery_new(t->shard->node, &content);
-
-    d->topic = t;
-    d->generation = t->generation;
-    d->partition = partition;
-    d->offset = r->offset;
-    return d;
+        mqtt_outbox_add(c,
+                        (struct mqtt_queued){m->delivery, qos,
+                                             message->is_retained && match->keeps_retain,
+                                             &identifiers});
 }
 
 /* Restored records are no new messages. The right to write to a topic must not reach the
@@ -320,8 +339,7 @@ static struct mqtt_delivery *hub_delivery_of(struct mqtt_topic *t, int32_t parti
 static void hub_take_record(struct hub_match *m, const struct record *r)
 {
     struct mqtt_shard *s = m->topic->shard;
-    struct mqtt_delivery *d;
-    struct mqtt_client *c, *granted;
+    struct mqtt_client *c;
 
     if (m->topic->is_restored && restore_has_marked(m->batch))
         return;
@@ -333,17 +351,13 @@ static void hub_take_record(struct hub_match *m, const struct record *r)
             mqtt_rules_topic(config_text(s->node->o.config, CONFIG_MQTT_RULES), r->key),
             bytes_of(m->topic->name)))
         return;
-    d = hub_delivery_of(m->topic, m->partition, r);
-    /* First a client whose claim is granted, so that the others share its copy. */
-    SLIST_FOREACH (granted, &s->matched, subscriber.match.link)
-        if (granted->claim.state == MQTT_CLAIM_GRANTED) {
-            hub_offer(granted, d, r->timestamp);
-            break;
-        }
+    hub_decode_record(m, r);
+    /* Clients with a grant come first, so that those that wait share the copy. */
     SLIST_FOREACH (c, &s->matched, subscriber.match.link)
-        if (c != granted)
-            hub_offer(c, d, r->timestamp);
-    mqtt_delivery_unref(d);
+        if (c->outbox.grant.bytes == m->bytes)
+            hub_copy_record(m, c);
+    SLIST_FOREACH (c, &s->matched, subscriber.match.link)
+        hub_offer(c, m, r->timestamp);
 }
 
 static void hub_send_served(struct mqtt_shard *s)
@@ -363,9 +377,11 @@ static void hub_send_served(struct mqtt_shard *s)
 static void live_on_record(struct mqtt_tail *tail, int32_t partition,
                            const struct batch *b, const struct record *r)
 {
-    hub_take_record(&(struct hub_match){container_of(tail, struct mqtt_topic, live),
-                                        CURSOR_LIVE, partition, r->offset, b},
-                    r);
+    struct hub_match m = {container_of(tail, struct mqtt_topic, live), CURSOR_LIVE,
+                          partition, r->offset, .batch = b};
+
+    hub_take_record(&m, r);
+    mqtt_delivery_unref(m.delivery);
 }
 
 static void cursor_cut(struct mqtt_cursor *cursor, int64_t end)
@@ -442,16 +458,15 @@ static bool scan_may_resend(const struct mqtt_interest *in, struct bytes name)
 }
 
 /* False if the client needs that message again, and has no room for it now. */
-static bool scan_reload(struct mqtt_interest *in, struct mqtt_delivery *d)
+static bool scan_reload(struct mqtt_interest *in, struct hub_match *m)
 {
     struct mqtt_client *c = in->client;
 
-    if (mqtt_outbox_next_missing(c, in->topic, d->partition, d->offset) != d->offset)
+    if (mqtt_outbox_next_missing(c, in->topic, m->partition, m->offset) != m->offset)
         return true;
-    if (!mqtt_outbox_accepts_missing(c, hub_load_without(c->shard, d)) ||
-        !mqtt_claim_delivery(c, d))
+    if (!mqtt_outbox_accepts_missing(c, m->bytes) || !hub_copy_record(m, c))
         return false;
-    mqtt_outbox_reload(c, d);
+    mqtt_outbox_reload(c, m->delivery);
     return true;
 }
 
@@ -459,23 +474,23 @@ static void scan_on_record(struct mqtt_tail *tail, int32_t partition,
                            const struct batch *b, const struct record *r)
 {
     struct mqtt_topic *t = container_of(tail, struct mqtt_topic, scan);
-    struct mqtt_delivery *d = NULL;
+    struct hub_match m = {t, CURSOR_SCANNED, partition, r->offset, .batch = b};
     struct heap_node *first;
 
     while ((first = heap_first(&t->missing)) != NULL && first->at_ms <= r->offset) {
         struct mqtt_interest *in = container_of(first, struct mqtt_interest, missing);
 
-        d = d != NULL ? d : hub_delivery_of(t, partition, r);
+        hub_decode_record(&m, r);
         hub_note_served(in->client);
-        if (!scan_may_resend(in, r->key) || scan_reload(in, d)) {
+        if (!scan_may_resend(in, r->key) || scan_reload(in, &m)) {
             scan_await_missing(in, partition, r->offset + 1);
         } else {
             heap_remove(&t->missing, &in->missing);
-            cursor_stay_behind(in, d);
+            cursor_stay_behind(in, &m);
         }
     }
-    mqtt_delivery_unref(d);
-    hub_take_record(&(struct hub_match){t, CURSOR_SCANNED, partition, r->offset, b}, r);
+    hub_take_record(&m, r);
+    mqtt_delivery_unref(m.delivery);
 }
 
 static void scan_on_advanced(struct mqtt_tail *tail, const struct mqtt_advance *a)
@@ -527,7 +542,7 @@ static void topic_on_schedule(struct node *n, struct timer *timer)
     TAILQ_FOREACH (in, &t->behind, behind) {
         const bool has_room = mqtt_subscriber_wants_records(in->client);
 
-        if (in->client->claim.state == MQTT_CLAIM_WAITING)
+        if (memory_is_waiting(&in->client->outbox.wait))
             continue;
         for (int32_t i = 0;
              (has_room || in->client->outbox.missing > 0) && i < t->scan.count; i++) {
@@ -621,5 +636,4 @@ void mqtt_hub_release(struct mqtt_shard *s)
         free(t);
     }
     map_release(&s->topics);
-    heap_release(&s->claims_by_size);
 }

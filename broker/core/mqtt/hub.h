@@ -59,30 +59,26 @@ struct mqtt_interest {
 
 /* A message on its way to clients, which share it. */
 struct mqtt_delivery {
-    unsigned refs;
-    struct slice bytes;
+    struct slice bytes; /* its buffer has the struct, too, and counts the references */
     struct mqtt_content content; /* in `bytes` */
     struct mqtt_topic *topic;    /* NULL: a retained message for a new subscription */
     uint32_t generation;
     int32_t partition;
     int64_t offset;
-    struct mqtt_delivery *next_cached; /* retained_cache.c */
 };
 
 /* Copies the content; it has one reference. */
 struct mqtt_delivery *mqtt_delivery_new(struct node *n,
                                         const struct mqtt_content *content);
+/* The same for a retained message, or a reference to a copy that is still in use. */
+struct mqtt_delivery *mqtt_delivery_of_retained(struct mqtt_shard *s,
+                                                const Leat__MqttMessage *m);
 void mqtt_delivery_unref(struct mqtt_delivery *d); /* NULL is ignored */
 
 /* As the metadata has it now. */
 struct mqtt_topic *mqtt_hub_topic(struct mqtt_shard *s, struct bytes name);
 void mqtt_hub_refresh(struct mqtt_shard *s);
 void mqtt_hub_release(struct mqtt_shard *s);
-/* The memory of messages, in percent of what they may take before clients get only those
- * that they can send at once. */
-size_t mqtt_hub_load(const struct mqtt_shard *s);
-/* The same if the shard had so many bytes of deliveries. */
-size_t mqtt_hub_load_with(const struct mqtt_shard *s, size_t delivery_bytes);
 
 /* NULL if the client has none in that topic. */
 struct mqtt_interest *mqtt_interest_find(const struct mqtt_client *c,

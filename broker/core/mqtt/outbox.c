@@ -6,8 +6,8 @@
  * repeats one. */
 #include "broker/core/mqtt/client_inner.h"
 
-#include "broker/core/mqtt/retained_cache.h"
 #include "broker/core/shard/metrics.h"
+#include "proto/base/amount.h"
 #include "proto/base/check.h"
 #include "proto/base/mark.h"
 #include "proto/base/memory.h"
@@ -51,6 +51,62 @@ struct mqtt_exchange {
     bool is_duplicate;
 };
 
+/* ---- memory ---- */
+
+static void outbox_on_memory(struct memory_wait *w)
+{
+    struct mqtt_client *c = container_of(w, struct mqtt_client, outbox.wait);
+
+    c->outbox.granted_ms = c->node->now.mono_ms;
+    mqtt_outbox_send(c);
+}
+
+void mqtt_outbox_end_wait(struct mqtt_client *c, size_t bytes)
+{
+    if (c->outbox.wait.least == 0 || c->outbox.wait.least > bytes)
+        return;
+    memory_cancel(&c->outbox.wait);
+    memory_hold_set(node_memory(c->node), &c->outbox.grant, 0);
+    c->outbox.wait.least = 0;
+}
+
+bool mqtt_outbox_reserve(struct mqtt_client *c, struct memory_hold *to, size_t bytes)
+{
+    struct mqtt_outbox *o = &c->outbox;
+
+    CHECK(to->bytes == 0);
+    to->kind = o->grant.kind = MEMORY_OUTPUT;
+    /* A smaller message, of another partition, leaves the wait and its grant in place. */
+    if (bytes < o->wait.least && memory_try_reserve(node_memory(c->node), to, bytes))
+        return true;
+    if (memory_is_waiting(&o->wait))
+        return false;
+    if (o->grant.bytes < bytes) {
+        mqtt_outbox_end_wait(c, SIZE_MAX);
+        o->wait = (struct memory_wait){&o->grant, bytes, .ready = outbox_on_memory};
+        if (!memory_reserve(node_memory(c->node), &o->wait, c->node->now.mono_ms)) {
+            MARK("an MQTT delivery waits for memory");
+            return false;
+        }
+    }
+    *to = o->grant;
+    o->grant.bytes = o->wait.least = 0;
+    return true;
+}
+
+static void outbox_charge_queue(struct mqtt_shard *s, size_t added, size_t removed)
+{
+    if (added != removed)
+        memory_hold_set(node_memory(s->node), &s->queues,
+                        s->queues.bytes + added - removed);
+}
+
+/* The bytes of messages that a client may hold while it takes none. */
+static size_t outbox_share(const struct mqtt_client *c)
+{
+    return amount_min(memory_share(node_memory(c->node), MEMORY_OUTPUT), OUTBOX_BYTES);
+}
+
 /* ---- the queue ---- */
 
 static struct mqtt_queued *outbox_at(const struct mqtt_outbox *o, size_t i)
@@ -67,7 +123,7 @@ static void outbox_resize(struct mqtt_client *c, size_t capacity)
     for (size_t i = 0; queue != NULL && i < o->count; i++)
         queue[i] = *outbox_at(o, i);
     free(o->queue);
-    c->shard->queue_bytes += (capacity - o->capacity) * sizeof *queue;
+    outbox_charge_queue(c->shard, capacity * sizeof *queue, o->capacity * sizeof *queue);
     o->queue = queue;
     o->capacity = capacity;
     o->first = 0;
@@ -80,22 +136,23 @@ static size_t outbox_window(const struct mqtt_outbox *o)
                                             : EXCHANGES_MAX;
 }
 
-size_t mqtt_outbox_open_retained_bytes(const struct mqtt_outbox *o)
+/* Of unacknowledged retained messages: as they were sent, or as they are kept. */
+static size_t outbox_open_retained_bytes(const struct mqtt_outbox *o, bool as_sent)
 {
     size_t bytes = 0;
 
     for (const struct mqtt_exchange *x = o->open;
          x != NULL && x < o->open + o->open_count; x++)
         if (x->topic == NULL && x->item.delivery != NULL)
-            bytes += x->phase == EXCHANGE_SENT ? x->retained_bytes
-                                               : x->item.delivery->bytes.len;
+            bytes += as_sent && x->phase == EXCHANGE_SENT ? x->retained_bytes
+                                                          : x->item.delivery->bytes.len;
     return bytes;
 }
 
 /* Limits what a resumed session has to read again from the coordinator. */
 static bool outbox_has_many_retained(const struct mqtt_outbox *o)
 {
-    return mqtt_outbox_open_retained_bytes(o) >= OPEN_RETAINED_BYTES;
+    return outbox_open_retained_bytes(o, true) >= OPEN_RETAINED_BYTES;
 }
 
 static bool outbox_is_blocked(const struct mqtt_client *c)
@@ -108,7 +165,7 @@ static bool outbox_is_blocked(const struct mqtt_client *c)
            !c->host->has_room(c->ctx);
 }
 
-size_t mqtt_outbox_short_bytes(void)
+static size_t outbox_short_bytes(void)
 {
     return OUTBOX_BYTES / 64;
 }
@@ -118,42 +175,33 @@ static size_t outbox_unsent_bytes(const struct mqtt_outbox *o)
     return o->bytes + o->ready_bytes;
 }
 
-bool mqtt_outbox_is_drained(const struct mqtt_client *c)
-{
-    return c->is_closed ||
-           (outbox_unsent_bytes(&c->outbox) == 0 && c->host->has_room(c->ctx));
-}
-
-bool mqtt_outbox_accepts_missing(const struct mqtt_client *c, size_t load)
-{
-    if (c->is_closed)
-        return false;
-    if (load >= 100)
-        return c->outbox.ready_bytes < mqtt_outbox_short_bytes() &&
-               c->outbox.open_count - c->outbox.missing < outbox_window(&c->outbox) &&
-               c->host->has_room(c->ctx);
-    return c->outbox.ready_bytes < OUTBOX_BYTES;
-}
-
-bool mqtt_outbox_accepts(const struct mqtt_client *c, size_t load)
+bool mqtt_outbox_accepts_missing(const struct mqtt_client *c, size_t bytes)
 {
     const struct mqtt_outbox *o = &c->outbox;
 
-    if (load >= 100)
-        return o->count < SHORT_MESSAGES &&
-               outbox_unsent_bytes(o) < mqtt_outbox_short_bytes() &&
-               !outbox_is_blocked(c);
-    return o->count < OUTBOX_MESSAGES && outbox_unsent_bytes(o) < OUTBOX_BYTES;
+    return !c->is_closed &&
+           (o->ready_bytes + bytes < outbox_share(c) ||
+            (o->ready_bytes < outbox_short_bytes() &&
+             o->open_count - o->missing < outbox_window(o) && c->host->has_room(c->ctx)));
+}
+
+bool mqtt_outbox_accepts(const struct mqtt_client *c, size_t bytes)
+{
+    const struct mqtt_outbox *o = &c->outbox;
+
+    if (outbox_unsent_bytes(o) + bytes < outbox_share(c))
+        return o->count < OUTBOX_MESSAGES;
+    return o->count < SHORT_MESSAGES && outbox_unsent_bytes(o) < outbox_short_bytes() &&
+           !outbox_is_blocked(c);
 }
 
 bool mqtt_outbox_has_room(const struct mqtt_client *c)
 {
     const struct mqtt_outbox *o = &c->outbox;
-    const size_t load = mqtt_hub_load(c->shard);
 
     return o->count <= OUTBOX_MESSAGES / 4 &&
-           outbox_unsent_bytes(o) <= OUTBOX_BYTES / 4 && mqtt_outbox_accepts(c, load) &&
-           (load < 50 || !outbox_is_blocked(c));
+           outbox_unsent_bytes(o) <= outbox_share(c) / 4 &&
+           mqtt_outbox_accepts(c, o->refused_bytes);
 }
 
 static struct bytes *outbox_copy_identifiers(struct bytes from)
@@ -183,11 +231,12 @@ void mqtt_outbox_add(struct mqtt_client *c, struct mqtt_queued item)
 
     if (o->count == o->capacity)
         outbox_resize(c, o->capacity > 0 ? 2 * o->capacity : 8);
-    item.delivery->refs++;
+    buf_ref(item.delivery->bytes.buf);
     item.identifiers = outbox_copy_identifiers(*item.identifiers);
     *outbox_at(o, o->count++) = item;
     o->bytes += item.delivery->bytes.len + outbox_own_bytes(item);
-    c->shard->queue_bytes += outbox_own_bytes(item);
+    outbox_charge_queue(c->shard, outbox_own_bytes(item), 0);
+    o->refused_bytes = 0;
     o->retained += item.delivery->topic == NULL;
 }
 
@@ -199,7 +248,7 @@ static struct mqtt_queued outbox_pop(struct mqtt_client *c)
     o->first++;
     o->count--;
     o->bytes -= item.delivery->bytes.len + outbox_own_bytes(item);
-    c->shard->queue_bytes -= outbox_own_bytes(item);
+    outbox_charge_queue(c->shard, 0, outbox_own_bytes(item));
     o->retained -= item.delivery->topic == NULL;
     return item;
 }
@@ -244,8 +293,8 @@ static struct mqtt_delivery *outbox_keep_retained(struct mqtt_client *c,
 {
     struct mqtt_content content = d->content;
 
-    if (d->bytes.len <= SAVED_RETAINED_BYTES) {
-        d->refs++;
+    if (d->bytes.len - content.message.topic.len <= SAVED_RETAINED_BYTES) {
+        buf_ref(d->bytes.buf);
         return d;
     }
     content.message.payload.len = content.message.properties.len = 0;
@@ -328,7 +377,7 @@ void mqtt_outbox_reload(struct mqtt_client *c, struct mqtt_delivery *d)
         if (!outbox_misses(x, d->topic, d->partition) || x->offset != d->offset)
             continue;
         MARK("an MQTT message is sent again");
-        d->refs++;
+        buf_ref(d->bytes.buf);
         outbox_set_ready(c, x, d);
     }
 }
@@ -359,7 +408,7 @@ void mqtt_outbox_reload_retained(struct mqtt_client *c, const Leat__MqttMessage 
         outbox_give_up(c, x);
         return;
     }
-    outbox_set_ready(c, x, mqtt_retained_cache_get(c->shard, m));
+    outbox_set_ready(c, x, mqtt_delivery_of_retained(c->shard, m));
 }
 
 bool mqtt_outbox_needs(const struct mqtt_client *c, const struct mqtt_topic *t)
@@ -546,13 +595,24 @@ void mqtt_outbox_send(struct mqtt_client *c)
     mqtt_subscriber_continue(c);
 }
 
-/* While memory is short, a client that takes nothing gives its queue back. */
+/* A client that takes nothing gives back a queue above its share. The names of
+ * unacknowledged retained messages are freed only with the connection. */
 void mqtt_outbox_tick(struct mqtt_client *c)
 {
     struct mqtt_outbox *o = &c->outbox;
-    const bool gives_back =
-        o->count > 0 && mqtt_hub_load(c->shard) >= 100 && outbox_is_blocked(c);
+    const bool gives_back = o->bytes > outbox_share(c) && outbox_is_blocked(c);
+    const int64_t now_ms = c->node->now.mono_ms;
 
+    if (now_ms - o->granted_ms >= MQTT_ASK_MS && o->grant.bytes > 0)
+        mqtt_outbox_end_wait(c, SIZE_MAX);
+    if (now_ms - c->heard_ms >= MQTT_ASK_MS && c->node->o.memory != NULL &&
+        outbox_open_retained_bytes(o, false) > outbox_short_bytes() &&
+        memory_wanted(c->node->o.memory, MEMORY_OUTPUT) > 0)
+        mqtt_client_close(c, (struct mqtt_error){
+                                 MQTT_QUOTA_EXCEEDED,
+                                 "the client does not acknowledge, and memory is short"});
+    if (gives_back)
+        o->refused_bytes = o->bytes;
     while (gives_back && o->count > 0) {
         const struct mqtt_queued item = outbox_pop(c);
         const struct mqtt_delivery *d = item.delivery;
@@ -658,6 +718,7 @@ void mqtt_outbox_release(struct mqtt_client *c)
 {
     struct mqtt_outbox *o = &c->outbox;
 
+    mqtt_outbox_end_wait(c, SIZE_MAX);
     while (o->count > 0)
         outbox_release_item(outbox_pop(c));
     outbox_resize(c, 0);

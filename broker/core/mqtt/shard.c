@@ -3,7 +3,7 @@
 
 #include "broker/core/metadata/image.h"
 #include "broker/core/mqtt/client_inner.h"
-#include "broker/core/mqtt/retained_cache.h"
+#include "proto/base/check.h"
 #include "proto/base/memory.h"
 
 #include <stdlib.h>
@@ -24,8 +24,7 @@ static void mqtt_on_tick(struct node *n, struct timer *t)
     }
     s->was_unheard = is_unheard;
     s->checked_metadata = n->image->applied;
-    mqtt_retained_cache_trim(s);
-    if (s->clients.count > 0 || s->retained_cache != NULL)
+    if (s->clients.count > 0)
         mqtt_shard_wake(s);
 }
 
@@ -39,13 +38,12 @@ struct mqtt_shard *mqtt_shard_of(struct node *n)
     if (n->mqtt == NULL) {
         n->mqtt = must_alloc(sizeof *n->mqtt);
         *n->mqtt = (struct mqtt_shard){.node = n,
+                                       .queues = {0, MEMORY_OUTPUT, MEMORY_UNQUEUED},
                                        .output = writer_growing(),
                                        .properties = writer_growing(),
                                        .tick.fire = mqtt_on_tick,
                                        .refresh.fire = mqtt_on_refresh};
         STAILQ_INIT(&n->mqtt->served);
-        TAILQ_INIT(&n->mqtt->claims);
-        TAILQ_INIT(&n->mqtt->small_claims);
     }
     return n->mqtt;
 }
@@ -98,10 +96,10 @@ void mqtt_release(struct node *n)
     for (size_t i = 0; (c = map_next(&s->clients, &i)) != NULL;)
         mqtt_client_free(c);
     mqtt_hub_release(s);
-    mqtt_retained_cache_release(s);
+    CHECK(s->retained.count == 0);
+    map_release(&s->retained);
     timer_stop(n, &s->tick);
     timer_stop(n, &s->refresh);
-    timer_stop(n, &s->grant);
     map_release(&s->clients);
     writer_release(&s->output);
     writer_release(&s->properties);

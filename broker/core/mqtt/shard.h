@@ -24,21 +24,8 @@ struct mqtt_shard {
     uint64_t matches;                  /* records that were matched */
     SLIST_HEAD(, mqtt_client) matched; /* by the present one */
     STAILQ_HEAD(, mqtt_client) served; /* by the present fetch */
-    size_t queue_bytes;                /* of all outboxes, without their messages */
-
-    /* claim.c */
-    TAILQ_HEAD(, mqtt_client) claims;       /* that wait for memory, oldest first */
-    struct heap claims_by_size;             /* the same, smallest first */
-    uint32_t claim_count;                   /* ever; may wrap */
-    TAILQ_HEAD(, mqtt_client) small_claims; /* those of them that accept a small page */
-    size_t reserved_bytes;                  /* for granted claims and pages in flight */
-    size_t small_pages;                     /* in flight */
-    struct mqtt_client *overdrawn;          /* was granted its claim above the ceiling */
-    bool grants_smallest;                   /* above the ceiling, */
-    int64_t order_ms;                       /* since then; mono */
-    struct timer grant;
-
-    struct mqtt_delivery *retained_cache; /* newest first */
+    struct memory_hold queues;         /* of all outboxes, without their messages */
+    struct map retained;               /* buffers of retained deliveries, by name */
 
     struct writer output, properties; /* scratch */
     struct timer tick, refresh;

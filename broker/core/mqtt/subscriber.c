@@ -6,7 +6,7 @@
 #include "broker/core/mqtt/client_inner.h"
 
 #include "broker/core/gateway/offset_lookup.h"
-#include "broker/core/mqtt/retained_cache.h"
+#include "broker/core/mqtt/messages.h"
 #include "broker/core/settings/config.h"
 #include "broker/core/settings/levels.h"
 #include "broker/core/shard/permit.h"
@@ -322,7 +322,7 @@ void mqtt_subscriber_begin(struct mqtt_client *c, uint16_t packet_id)
     struct mqtt_interest *in;
 
     mqtt_job_cancel(s->job);
-    mqtt_claim_end_page(c);
+    memory_hold_set(node_memory(c->node), &c->subscriber.page, 0);
     timer_stop(c->node, &s->retry);
     subscriber_drop_interests(c);
     SLIST_FOREACH (in, &s->interests, of_client)
@@ -376,12 +376,19 @@ static void subscriber_ask(struct mqtt_client *c, Leat__MqttRetainedRequest *q,
                                               &c->subscriber.job});
 }
 
+/* A page is a small item, unless an answer has named a message that does not fit. */
+static bool subscriber_reserve_page(struct mqtt_client *c, Leat__MqttRetainedRequest *q)
+{
+    q->bytes_max = RETAINED_PAGE_BYTES / 2 + c->subscriber.needed_bytes;
+    return mqtt_outbox_reserve(c, &c->subscriber.page, q->bytes_max);
+}
+
 /* False if the answer has no page, which is then requested again. */
 static bool subscriber_end_page(struct mqtt_client *c, const struct request *r)
 {
     const Leat__MqttRetainedResponse *a = (const void *)r->answer;
 
-    mqtt_claim_end_page(c);
+    memory_hold_set(node_memory(c->node), &c->subscriber.page, 0);
     if (r->status) {
         subscriber_retry(c, ROUTE_RETRY_MS);
         return false;
@@ -522,7 +529,7 @@ static bool subscriber_finish_request(struct mqtt_client *c)
     const struct bytes name = mqtt_outbox_missing_retained(c);
 
     writer_release(&s->reloaded);
-    if (name.len > 0 && !mqtt_claim_page(c, s->needed_bytes, &q.bytes_max)) {
+    if (name.len > 0 && !subscriber_reserve_page(c, &q)) {
         s->deadline_ms = c->node->now.mono_ms + MQTT_PATIENCE_MS;
         return false;
     }
@@ -582,7 +589,7 @@ static void subscriber_on_page(void *owner, const struct request *r)
             !bytes_equal(subscriber_topic_of(c, mqtt_bytes(m->name)),
                          bytes_of(in->topic->name)))
             continue;
-        d = mqtt_retained_cache_get(c->shard, m);
+        d = mqtt_delivery_of_retained(c->shard, m);
         mqtt_outbox_add(c, (struct mqtt_queued){
                                d, m->qos < qos ? (uint8_t)m->qos : qos, true,
                                &(struct bytes){s->identifiers.data, s->identifiers.len}});
@@ -640,7 +647,7 @@ static bool subscriber_finish_pages(struct mqtt_client *c)
         q.kind = LEAT__MQTT_RETAINED_REQUEST__KIND__READ;
         q.filter = mqtt_binary(s->paged->filter);
         q.after = (ProtobufCBinaryData){s->after.len, s->after.data};
-        if (mqtt_outbox_has_room(c) && mqtt_claim_page(c, s->needed_bytes, &q.bytes_max))
+        if (mqtt_outbox_has_room(c) && subscriber_reserve_page(c, &q))
             subscriber_ask(c, &q, s->paged_topic, subscriber_on_page);
         return false;
     }
@@ -685,7 +692,8 @@ void mqtt_subscriber_stop(struct mqtt_client *c)
     struct mqtt_subscriber *s = &c->subscriber;
 
     mqtt_job_cancel(s->job);
-    mqtt_claim_release(c);
+    memory_hold_set(node_memory(c->node), &s->page, 0);
+    mqtt_outbox_end_wait(c, SIZE_MAX);
     timer_stop(c->node, &s->retry);
     s->is_subscribing = false;
 }

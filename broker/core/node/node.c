@@ -362,16 +362,6 @@ void node_clock(struct node *n, struct instant now)
     n->now = now;
 }
 
-size_t node_delivery_bytes(const struct node *n)
-{
-    return n->delivery_bytes;
-}
-
-size_t node_shared_bytes(const struct node *n)
-{
-    return n->shared_bytes;
-}
-
 bool node_has_backlog(const struct node *n)
 {
     return store_has_backlog(n->store);

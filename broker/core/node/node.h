@@ -72,10 +72,6 @@ int64_t node_hold(struct node *n, struct commit_hold *h, int64_t now_us);
 
 /* See store_has_backlog. */
 bool node_has_backlog(const struct node *n);
-/* Bytes of output that its HTTP readers share (gateway/shared_bytes.h). */
-size_t node_shared_bytes(const struct node *n);
-/* The same for the messages of MQTT subscribers (mqtt/README.md). */
-size_t node_delivery_bytes(const struct node *n);
 
 /* Time has passed: deadlines of parked requests, sessions, retention. */
 void node_tick(struct node *n, struct instant now);

@@ -90,8 +90,6 @@ struct node {
 
     struct mqtt_shard *mqtt;   /* mqtt/shard.h; NULL until it is needed */
     struct map shared_fetches; /* gateway/shared_fetch.h */
-    size_t shared_bytes;       /* node_shared_bytes */
-    size_t delivery_bytes;     /* node_delivery_bytes */
 
     size_t charged[MEMORY_PARTS];
 

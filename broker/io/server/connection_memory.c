@@ -253,8 +253,7 @@ void connections_measure_memory(struct connections *s, int64_t now_ms)
                          (s->spare != NULL ? s->spare->capacity : 0);
 
     memory_hold_set(s->memory, &s->chunk_waste,
-                    amount_minus(chunk_pool_out(s->chunks), known) +
-                        node_shared_bytes(s->o.node) + node_delivery_bytes(s->o.node));
+                    amount_minus(chunk_pool_out(s->chunks), known));
     socket_budget_measure(s, now_ms);
     budget_sample(s->o.budget, now_ms);
 }

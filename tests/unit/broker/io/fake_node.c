@@ -43,16 +43,6 @@ const struct image *node_image(const struct node *n)
     return &((const struct fake_node *)(const void *)n)->image;
 }
 
-size_t node_delivery_bytes(const struct node *n)
-{
-    return ((const struct fake_node *)(const void *)n)->delivery_bytes;
-}
-
-size_t node_shared_bytes(const struct node *n)
-{
-    return 0;
-}
-
 bool node_knows(const struct node *n)
 {
     struct fake_node *f = fake_node((struct node *)(uintptr_t)n);

@@ -14,7 +14,6 @@ struct fake_node {
     TAILQ_HEAD(, request) kept;
     size_t asked, kept_count;
     size_t payload_bytes;  /* of all that were asked */
-    size_t delivery_bytes; /* node_delivery_bytes */
     bool refuses;          /* Kafka's PRODUCE: hang up instead of an answer */
     int32_t peer;          /* who asked the last one: a broker, */
     struct acl_client who; /* or a client */

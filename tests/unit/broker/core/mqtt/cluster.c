@@ -12,7 +12,7 @@ enum { BROKERS = 3, DEVICES_MAX = 32 };
 enum { STEP_MS = 2, SETTLE_MS = 40, LONG_STEP_MS = 100, AWAIT_MS = 600, MOVE_MS = 10000 };
 
 struct fleet *fleet;
-static struct memory_budget budgets[BROKERS + 1];
+static struct memory_account *accounts[BROKERS + 1];
 static struct device devices[DEVICES_MAX], *publisher;
 static size_t device_count;
 static const ProtobufCMessageDescriptor *lost_type;
@@ -22,6 +22,9 @@ static void cluster_pass_in_steps(int64_t ms, int64_t step_ms)
     for (; ms > 0; ms -= step_ms) {
         for (size_t i = 0; i < device_count; i++)
             device_serve(&devices[i]);
+        for (int32_t id = 1; id <= BROKERS; id++)
+            memory_run(memory_account_shard(accounts[id], 0),
+                       fake_wire_now(fleet_wire(fleet, id)).mono_ms);
         fleet_pass_in_steps(fleet, step_ms, step_ms);
     }
 }
@@ -159,11 +162,21 @@ void cluster_move_coordinator(int32_t broker)
     cluster_settle();
 }
 
+size_t cluster_delivery_bytes(void)
+{
+    struct node *n = cluster_node(GATEWAY);
+
+    return memory_held(node_memory(n), MEMORY_OUTPUT) - n->mqtt->queues.bytes;
+}
+
 void cluster_exhaust_memory(bool is_exhausted)
 {
-    memory_budget_update(
-        &budgets[COORDINATOR],
-        (struct memory_sample){.process = is_exhausted ? MEMORY_LIMIT : 0});
+    static size_t counted;
+
+    if (memory_used(accounts[COORDINATOR], MEMORY_MQTT) < counted)
+        counted = 0; /* of an earlier test */
+    memory_charge(accounts[COORDINATOR], MEMORY_MQTT, &counted,
+                  is_exhausted ? MEMORY_LIMIT : 0);
 }
 
 static enum status cluster_filter_call(int32_t caller, int32_t callee,
@@ -178,15 +191,19 @@ void cluster_lose(const ProtobufCMessageDescriptor *type)
     fleet_filter_calls(fleet, cluster_filter_call);
 }
 
+static void cluster_give_account(struct node_options *o)
+{
+    o->memory = accounts[o->node_id];
+}
+
 void cluster_setup(void)
 {
-    fleet = fleet_new(BROKERS, 1);
     device_count = 0;
     publisher = NULL;
-    for (int32_t id = 1; id <= BROKERS; id++) {
-        memory_budget_init(&budgets[id], memory_plan_make(MEMORY_LIMIT, 1, 0), 1);
-        cluster_node(id)->o.memory = &budgets[id];
-    }
+    for (int32_t id = 1; id <= BROKERS; id++)
+        accounts[id] = memory_account_new(memory_plan_make(MEMORY_LIMIT, 1, 0), NULL);
+    fleet_adjust = cluster_give_account;
+    fleet = fleet_new(BROKERS, 1);
     cluster_configure("mqtt.subscriptions", "true");
     cluster_configure("internal.replication.factor", "1");
     cluster_create_topic("mqtt");
@@ -204,11 +221,11 @@ void cluster_teardown(void)
     for (size_t i = 0; i < device_count; i++)
         device_release(&devices[i]);
     ck_assert_uint_eq(s->clients.count + s->active + s->question_count, 0);
-    ck_assert_uint_eq(s->queue_bytes + s->reserved_bytes + s->small_pages, 0);
-    ck_assert_uint_eq(s->node->delivery_bytes + budgets[GATEWAY].readers, 0);
+    ck_assert_uint_eq(memory_used(accounts[GATEWAY], MEMORY_REQUESTS), 0);
+    ck_assert_uint_eq(memory_used(accounts[GATEWAY], MEMORY_READERS), 0);
     fleet_free(fleet);
     for (int32_t id = 1; id <= BROKERS; id++)
-        memory_budget_release(&budgets[id]);
+        memory_account_free(accounts[id]);
     thresholds_draw(0);
 }
 

@@ -39,6 +39,8 @@ int64_t cluster_log_end(const char *topic);
 /* Adds or removes the ACL that lets alice read the topic, and enforces ACLs. */
 void cluster_allow_reading(const char *topic, bool is_allowed);
 void cluster_move_coordinator(int32_t broker);
+/* The output that GATEWAY holds, without the queues' entries. */
+size_t cluster_delivery_bytes(void);
 /* The coordinator has no memory for further state, or has some again. */
 void cluster_exhaust_memory(bool is_exhausted);
 /* Calls with a request or response of this type time out. NULL: none. */

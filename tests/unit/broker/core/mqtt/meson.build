@@ -18,8 +18,8 @@ mqtt_cluster = static_library(
 )
 foreach name, wraps : {
   'admissions': [],
-  'claim': [],
   'client': '-Wl,--wrap=node_cannot_route',
+  'delivery_memory': [],
   'hub': '-Wl,--wrap=gateway_payload,--wrap=restore_has_marked',
   'inbox': [],
   'outbox': [],

@@ -287,13 +287,13 @@ END_TEST
 START_TEST(a_stop_frees_a_client_that_still_repeats_its_last_save)
 {
     struct device *d = cluster_subscribe(CONNECT("a", .expiry_s = HOUR_S), "t", 0);
-    const struct memory_budget *budget = cluster_node(GATEWAY)->o.memory;
+    struct memory_account *account = cluster_node(GATEWAY)->o.memory;
 
     LOSE(mqtt_update_request);
     cluster_drop(d);
-    ck_assert_uint_gt(budget->readers, 0);
+    ck_assert_uint_gt(memory_used(account, MEMORY_READERS), 0);
     fleet_stop(fleet, GATEWAY);
-    ck_assert_uint_eq(budget->readers, 0);
+    ck_assert_uint_eq(memory_used(account, MEMORY_READERS), 0);
     fleet_start(fleet, GATEWAY);
 }
 END_TEST

@@ -230,8 +230,7 @@ START_TEST(a_batch_that_is_too_large_to_decompress_is_skipped_and_logged)
 {
     struct device *d = cluster_subscribe(CONNECT("a"), "t", 0);
 
-    cluster_node(GATEWAY)->o.memory->plan.batch_max = 500;
-    produce_batch((struct ask_batch){.key = "t", .bytes = 1000, .codec = CODEC_GZIP});
+    produce_batch((struct ask_batch){.key = "t", .bytes = 65 << 20, .codec = CODEC_ZSTD});
     STORE("t", "next");
     EXPECT(d, "PUBLISH t=next");
     ck_assert_uint_eq(cluster_metric(GATEWAY, METRIC_MQTT_SKIPPED), 1);

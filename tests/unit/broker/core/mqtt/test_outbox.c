@@ -234,7 +234,7 @@ START_TEST(a_connection_that_closes_before_the_repetition_leaves_it_to_the_next)
     cluster_drop(d);
     fleet_freeze(fleet, LEADER, false);
     cluster_settle();
-    ck_assert_uint_eq(cluster_node(GATEWAY)->delivery_bytes, 0);
+    ck_assert_uint_eq(cluster_delivery_bytes(), 0);
     cluster_lose(NULL);
     EXPECT(RESUME(), "CONNACK present; PUBLISH#1 q1 dup t=x");
 }

@@ -109,8 +109,8 @@ static void exhaust_reader_memory(bool is_exhausted)
 {
     static size_t counted;
 
-    memory_budget_set_reader(cluster_node(GATEWAY)->o.memory, &counted,
-                             is_exhausted ? MEMORY_LIMIT : 0);
+    memory_charge(cluster_node(GATEWAY)->o.memory, MEMORY_READERS, &counted,
+                  is_exhausted ? MEMORY_LIMIT : 0);
 }
 
 START_TEST(cursors_are_limited_by_count_and_memory)

@@ -329,6 +329,8 @@ size_t fleet_named(struct fleet *f)
 /* ---- brokers -------------------------------------------------------------------------
  */
 
+void (*fleet_adjust)(struct node_options *o);
+
 struct fleet *fleet_new(int32_t count, unsigned shards)
 {
     struct fleet *f = must_zalloc(sizeof *f);
@@ -347,6 +349,7 @@ struct fleet *fleet_new(int32_t count, unsigned shards)
                                               .controller_count = 1,
                                               .call = carry,
                                               .hang_up = hang_up,
+                                              .adjust = fleet_adjust,
                                               .ctx = b};
 
         snprintf(b->rack, sizeof b->rack, "r%d", id);

@@ -19,6 +19,8 @@ struct fleet;
 struct fleet *fleet_new(int32_t count, unsigned shards);
 void fleet_free(struct fleet *f);
 
+/* Or NULL. Changes the options of the nodes of later fleets. */
+extern void (*fleet_adjust)(struct node_options *o);
 struct fake_wire *fleet_wire(struct fleet *f, int32_t node_id);
 void fleet_pass_ms(struct fleet *f, int64_t ms);
 /* For long times: in coarser steps, which must be well below a session. */
