@@ -12,6 +12,7 @@
 
 enum {
     STEP_ARENA_BYTES = 64 * 1024 * 1024, /* the metadata of a large cluster */
+    SMALL_READER_BYTES = 8192,
     TO_COORDINATOR = -2,
 };
 
@@ -43,6 +44,13 @@ char *gateway_format(struct gateway_call *c, const char *format, ...)
     vsnprintf(text, sizeof text, format, args);
     va_end(args);
     return gateway_text(c, bytes_of(text));
+}
+
+bool gateway_admit_reader(struct node *n, size_t *counted, size_t bytes)
+{
+    if (bytes <= SMALL_READER_BYTES)
+        memory_charge(n->o.memory, MEMORY_READERS, counted, bytes);
+    return memory_admit(n->o.memory, MEMORY_READERS, counted, bytes);
 }
 
 void *gateway_messages(struct arena *arena, const ProtobufCMessageDescriptor *type,
@@ -223,7 +231,11 @@ struct gateway_step *gateway_yield_low_priority(struct gateway_call *c,
 
 static void gateway_on_reserved(struct allowance *a)
 {
-    gateway_wake(container_of(a, struct gateway_step, allowance));
+    struct gateway_step *s = container_of(a, struct gateway_step, allowance);
+
+    s->request.status = a->bytes > 0 ? STATUS_OK : STATUS_REQUEST_TIMED_OUT;
+    s->request.message = MEMORY_REFUSAL;
+    gateway_wake(s);
 }
 
 struct gateway_step *gateway_reserve(struct gateway_call *c, size_t bytes,

@@ -81,6 +81,10 @@ char *gateway_text(struct gateway_call *c, struct bytes text);
 char *gateway_format(struct gateway_call *c, const char *format, ...)
     __attribute__((format(printf, 2, 3)));
 
+/* memory_admit in MEMORY_READERS. Up to 8 KiB are only charged: the connection that they
+ * belong to was admitted. */
+bool gateway_admit_reader(struct node *n, size_t *counted, size_t bytes);
+
 /* `count` messages in `arena`, and the array of pointers that protobuf-c wants. */
 void *gateway_messages(struct arena *arena, const ProtobufCMessageDescriptor *type,
                        size_t count);
@@ -124,7 +128,7 @@ struct gateway_step *gateway_yield(struct gateway_call *c, gateway_then *then);
 /* The same, by work_start_low_priority. */
 struct gateway_step *gateway_yield_low_priority(struct gateway_call *c,
                                                 gateway_then *then);
-/* Waits until memory.requests has room for `bytes`, which the call then keeps. */
+/* Reserves `bytes`, which the call then keeps. The step fails if the wait expires. */
 struct gateway_step *gateway_reserve(struct gateway_call *c, size_t bytes,
                                      gateway_then *then);
 /* Ends when gateway_wake is called, which must happen exactly once. */

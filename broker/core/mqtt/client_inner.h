@@ -239,11 +239,11 @@ void mqtt_subscriber_begin(struct mqtt_client *c, uint16_t packet_id);
 
 /* ---- subscriber_memory.c ---- */
 
-/* False: memory.limit has no room for another filter, the cursors of a topic, a start, or
- * the filters and cursors of a stored session. */
+enum { MQTT_START_BYTES = 128 }; /* with its copies in a save of the session */
+
+/* False: memory.limit has no room for further bytes, a filter, or a stored session. */
+bool mqtt_subscriber_reserve(struct mqtt_client *c, size_t bytes);
 bool mqtt_subscriber_reserve_filter(struct mqtt_client *c, struct bytes filter);
-bool mqtt_subscriber_reserve_topic(struct mqtt_client *c, const struct mqtt_topic *t);
-bool mqtt_subscriber_reserve_start(struct mqtt_client *c);
 bool mqtt_subscriber_reserve_session(struct mqtt_client *c, const Leat__MqttProgress *p);
 /* After its filters were put into the trie, or removed. */
 void mqtt_subscriber_count_memory(struct mqtt_client *c);

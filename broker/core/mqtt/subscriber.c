@@ -89,7 +89,7 @@ static void subscription_free(struct mqtt_subscription *sub)
 void mqtt_subscription_add_start(struct mqtt_subscription *sub, struct mqtt_start start)
 {
     if (sub->client->subscriber.start_count >= STARTS_MAX ||
-        !mqtt_subscriber_reserve_start(sub->client))
+        !mqtt_subscriber_reserve(sub->client, MQTT_START_BYTES))
         return;
     sub->client->subscriber.start_count++;
     sub->starts = must_realloc(sub->starts, (sub->start_count + 1) * sizeof *sub->starts);
@@ -238,7 +238,7 @@ struct mqtt_error mqtt_subscriber_admit(struct mqtt_client *c, struct bytes filt
                 MQTT_QUOTA_EXCEEDED,
                 "the filters of a session may span 10,000 partitions"};
         if (mqtt_interest_find(c, t) == NULL && !is_resumed &&
-            !mqtt_subscriber_reserve_topic(c, t))
+            !mqtt_subscriber_reserve(c, (size_t)t->live.count * sizeof *in->cursors))
             return (struct mqtt_error){MQTT_QUOTA_EXCEEDED, MEMORY_REFUSAL};
         in = mqtt_subscriber_interest(c, t);
         if (!in->is_denied && !subscriber_may_read(c, name))

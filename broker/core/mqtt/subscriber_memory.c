@@ -7,13 +7,12 @@
 
 /* With their entries in a map, and the allocator's overhead. */
 enum { SUBSCRIPTION_BYTES = 160, TRIE_NODE_BYTES = 144 };
-enum { START_BYTES = 128 }; /* with its copies in a save of the session */
 
 /* A filter that is not in the trie yet may need a node for each of its levels. */
 static size_t subscriber_bytes(const struct mqtt_subscriber *s)
 {
     size_t bytes = s->subscriptions.count * SUBSCRIPTION_BYTES + 2 * s->filter_bytes +
-                   s->new_levels * TRIE_NODE_BYTES + s->start_count * START_BYTES;
+                   s->new_levels * TRIE_NODE_BYTES + s->start_count * MQTT_START_BYTES;
     const struct mqtt_interest *in;
 
     SLIST_FOREACH (in, &s->interests, of_client)
@@ -28,29 +27,18 @@ static size_t subscriber_filter_bytes(struct bytes filter)
            mqtt_trie_levels(filter) * TRIE_NODE_BYTES;
 }
 
+bool mqtt_subscriber_reserve(struct mqtt_client *c, size_t bytes)
+{
+    return gateway_admit_reader(c->node, &c->subscriber.counted_bytes,
+                                subscriber_bytes(&c->subscriber) + bytes);
+}
+
 bool mqtt_subscriber_reserve_filter(struct mqtt_client *c, struct bytes filter)
 {
-    struct mqtt_subscriber *s = &c->subscriber;
-
-    if (!memory_room(c->node->o.memory, MEMORY_CONNECTIONS) ||
-        !memory_admit(c->node->o.memory, MEMORY_READERS, &s->counted_bytes,
-                      subscriber_bytes(s) + subscriber_filter_bytes(filter)))
+    if (!mqtt_subscriber_reserve(c, subscriber_filter_bytes(filter)))
         return false;
-    s->new_levels += mqtt_trie_levels(filter);
+    c->subscriber.new_levels += mqtt_trie_levels(filter);
     return true;
-}
-
-bool mqtt_subscriber_reserve_topic(struct mqtt_client *c, const struct mqtt_topic *t)
-{
-    return memory_admit(c->node->o.memory, MEMORY_READERS, &c->subscriber.counted_bytes,
-                        subscriber_bytes(&c->subscriber) +
-                            (size_t)t->live.count * sizeof(struct mqtt_cursor));
-}
-
-bool mqtt_subscriber_reserve_start(struct mqtt_client *c)
-{
-    return memory_admit(c->node->o.memory, MEMORY_READERS, &c->subscriber.counted_bytes,
-                        subscriber_bytes(&c->subscriber) + START_BYTES);
 }
 
 bool mqtt_subscriber_reserve_session(struct mqtt_client *c, const Leat__MqttProgress *p)
@@ -61,8 +49,7 @@ bool mqtt_subscriber_reserve_session(struct mqtt_client *c, const Leat__MqttProg
         bytes += subscriber_filter_bytes(mqtt_bytes(p->filters[i]->filter));
     for (size_t i = 0; i < p->n_positions; i++)
         bytes += p->positions[i]->n_offsets * sizeof(struct mqtt_cursor);
-    return memory_admit(c->node->o.memory, MEMORY_READERS, &c->subscriber.counted_bytes,
-                        bytes);
+    return gateway_admit_reader(c->node, &c->subscriber.counted_bytes, bytes);
 }
 
 void mqtt_subscriber_count_memory(struct mqtt_client *c)

@@ -4,18 +4,15 @@
  * random one is asked before the others, or the quickest could fill every page. Only if
  * that is nothing, fetches wait, and the first one with records ends the call. */
 #include "broker/core/rest/reading.h"
-#include "proto/base/threshold.h"
+#include "proto/base/amount.h"
 
 enum {
     LIMIT_DEFAULT = 100,
     LIMIT_MAX = 10000,
     WAIT_MAX_MS = 30000,
     FETCH_WAIT_MIN_MS = 20,
-    PAGE_WAIT_MS = 60000, /* beyond the deadline */
-    ROUNDS_MAX = 8,       /* once there are records */
+    ROUNDS_MAX = 8, /* once there are records */
 };
-
-THRESHOLD(SMALL_PAGE_BYTES, 64 * 1024, 1);
 
 struct page {
     struct reading reading;
@@ -125,11 +122,6 @@ static void page_resume(struct reading *r)
         page_respond(r);
         return;
     }
-    if (r->call->gateway.node->now.mono_ms > page->deadline_ms + PAGE_WAIT_MS) {
-        rest_fail_status(r->call, STATUS_REQUEST_TIMED_OUT,
-                         "memory.requests had no room for the response");
-        return;
-    }
     if (!page->has_first)
         r->first = (size_t)prng_below(&r->call->gateway.node->random, r->count);
     if (r->asks == ASK_OTHERS)
@@ -143,11 +135,10 @@ static void page_resume(struct reading *r)
 /* While a page waits for another fetch, its output is not charged to its connection. */
 static bool page_has_room(const struct reading *r)
 {
-    const bool has_spare =
-        memory_share(node_memory(r->call->gateway.node), MEMORY_OUTPUT) > 0;
-
     return r->records_left > 0 &&
-           reading_output_bytes(r) < (has_spare ? READING_BYTES : SMALL_PAGE_BYTES);
+           reading_output_bytes(r) <=
+               amount_min(memory_share(node_memory(r->call->gateway.node), MEMORY_OUTPUT),
+                          READING_BYTES - 1);
 }
 
 static bool page_wants_more(const struct page *page)
@@ -205,7 +196,7 @@ static void page_fetched(struct reading *r, enum status status)
         const bool was_early =
             page->is_waiting && r->fetch_took_ms < FETCH_WAIT_MIN_MS / 2;
 
-        if (!page->is_waiting && !reading_admit_wait(r))
+        if (!page->is_waiting && !reading_admit(r, r->count, true))
             return;
         page->is_waiting = true;
         (was_early ? reading_resume_later : page_resume)(r);

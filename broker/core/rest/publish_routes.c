@@ -160,6 +160,8 @@ static void publish_on_reserved(struct gateway_call *g, struct gateway_step *s)
     struct rest_call *c = rest_of(g);
     const struct body *body = &((struct publish_work *)c->work)->body;
 
+    if (s != NULL && rest_step_failed(c, s))
+        return;
     if (body->format == BODY_BYTES || body->format == BODY_LINES ||
         body->text.len <= PARSE_INLINE_BYTES)
         publish_parse(c, body->text.len + 1);

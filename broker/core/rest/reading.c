@@ -15,10 +15,9 @@
 enum {
     DECOMPRESSED_BYTES_MAX = 64 * 1024 * 1024, /* of one batch */
     DECODED_BYTES_MAX = 8 * 1024 * 1024,       /* no further batch of a fetch is opened */
-    OUTPUT_BYTES_MAX = 2 * READING_BYTES,      /* no further record is added */
-    LARGE_RECORD_BYTES = 256 * 1024,           /* its output needs a reservation */
+    LARGE_RECORD_BYTES = 256 * 1024,           /* it comes first in its output */
     RECORD_FRAMING_BYTES = 7,                  /* at least, in a batch */
-    CLAIM_BYTES_MIN = READING_BYTES / 16,
+    OUTPUT_BYTES_MIN = READING_BYTES / 16,
     RELAY_MARGIN_MS = 3000,
     HEADER_OUTPUT_BYTES = 32, /* {"name":"","value":null} */
     EPOCH_WAIT_MS = 3000,     /* for metadata with a position's leader epoch */
@@ -48,10 +47,15 @@ static void reading_on_allowed(struct gateway_call *g, struct gateway_step *s)
     struct reading *r = s->ctx;
 
     r->is_blocked = false;
-    if (r->allowance.bytes > 0 && !g->node->stopping)
+    if (r->allowance.bytes > 0 && !g->node->stopping) {
         r->mode->resume(r);
-    else
-        r->mode->fetched(r, g->node->stopping ? STATUS_SHUTTING_DOWN : STATUS_THROTTLED);
+        return;
+    }
+    r->mode->fetched(r,
+                     g->node->stopping ? STATUS_SHUTTING_DOWN
+                     : g->node->now.mono_ms - s->request.arrived.mono_ms >= MEMORY_WAIT_MS
+                         ? STATUS_REQUEST_TIMED_OUT
+                         : STATUS_THROTTLED);
 }
 
 static void reading_on_allowance_ready(struct allowance *a)
@@ -67,11 +71,10 @@ static bool reading_ask(struct reading *r)
 
     if (wire->allow == NULL || wire->allow(wire, &r->allowance))
         return true;
-    if (!r->allowance.is_unmetered)
-        r->reserved_bytes = 0; /* a wait for the quota gives the memory back */
     r->is_blocked = true;
     r->allowance_wait = gateway_wait(g, reading_on_allowed);
     r->allowance_wait->ctx = r;
+    r->allowance_wait->request.arrived = g->node->now;
     return false;
 }
 
@@ -92,11 +95,11 @@ static bool reading_allow(struct reading *r, size_t least, size_t most,
     return reading_ask(r);
 }
 
-/* Gives the room back, unless a large record waits for it. */
+/* Gives the room back, unless records are being fetched again for it. */
 static void reading_release(struct reading *r)
 {
     CHECK(!r->is_blocked);
-    if (r->reserved_bytes == 0)
+    if (!r->has_dropped || r->partitions[r->dropped].fetch == NULL)
         reading_allow(r, 0, 0, (struct delivery){0});
 }
 
@@ -127,25 +130,23 @@ static enum status reading_admit_record(struct reading *r,
 {
     size_t output;
 
-    if (reading_record_bytes(record) < LARGE_RECORD_BYTES)
+    if (reading_record_bytes(record) < amount_min(r->output_max, LARGE_RECORD_BYTES))
         return STATUS_OK;
     if (reading_output_bytes(r) >= LARGE_RECORD_BYTES)
         return STATUS_AGAIN;
     output = reading_output_bound(record);
     if (output / 2 > memory_item_max(r->call->gateway.node->o.memory))
         return STATUS_RECORD_LIST_TOO_LARGE;
-    if (r->reserved_bytes >= output)
-        return STATUS_OK;
-    r->reserved_bytes = 0;
-    reading_release(r);
-    r->reserved_bytes = output;
-    r->reserved_for = (size_t)(p - r->partitions);
     r->allowance = (struct allowance){.request = r->call->gateway.carrier,
                                       .least = output,
                                       .most = output,
                                       .is_unmetered = true,
                                       .ready = reading_on_allowance_ready};
-    return reading_ask(r) ? STATUS_OK : STATUS_AGAIN;
+    if (reading_ask(r))
+        return STATUS_OK;
+    r->has_dropped = true;
+    r->dropped = (size_t)(p - r->partitions);
+    return STATUS_AGAIN;
 }
 
 /* ---- fetching ---- */
@@ -159,7 +160,7 @@ static bool reading_has_room(const struct reading *r, const struct partition_sha
 {
     return r->records_left > 0 && share->records > 0 &&
            reading_output_bytes(r) < share->until_bytes &&
-           reading_output_bytes(r) < OUTPUT_BYTES_MAX;
+           reading_output_bytes(r) < r->output_max;
 }
 
 static size_t reading_decompressed_max(const struct reading *r)
@@ -470,8 +471,8 @@ static void reading_take_shared_answer(struct reading *r, const struct gateway_s
         reading_take_answer(r, s, topic, payload, status);
         /* A reservation has charged a part of the output to the quota already. */
         if (is_comparable && !r->is_blocked && !*status)
-            reading_share_offer(r, s, key,
-                                r->reserved_bytes > 0 ? payload.len : *fetched - before);
+            reading_share_offer(
+                r, s, key, r->allowance.is_unmetered ? payload.len : *fetched - before);
     }
     writer_release(&state);
 }
@@ -492,6 +493,11 @@ static void reading_on_fetched(struct gateway_call *g, struct gateway_step *s)
     r->fetches--;
     r->fetch_took_ms = g->node->now.mono_ms - s->request.arrived.mono_ms;
     r->decoded_bytes = 0;
+    /* Compressed records grow beyond the reservation, but only up to the share. */
+    r->output_max =
+        amount_min(amount_max(payload.len + OUTPUT_BYTES_MIN,
+                              memory_share(node_memory(g->node), MEMORY_OUTPUT)),
+                   2 * (size_t)READING_BYTES);
     r->has_dropped &= r->partitions[r->dropped].fetch != s;
     if (topic != NULL)
         reading_note_errors(r, topic);
@@ -517,8 +523,6 @@ static void reading_on_fetched(struct gateway_call *g, struct gateway_step *s)
              !reading_take_answer(r, s, topic, payload, &status))
         return;
     if (!r->is_blocked) {
-        if (r->partitions[r->reserved_for].fetch == NULL)
-            r->reserved_bytes = 0;
         reading_release(r);
         r->mode->fetched(r, status);
     }
@@ -698,30 +702,6 @@ static size_t reading_count_shares(const struct reading *r, size_t active)
     return active < most ? active : most;
 }
 
-/* A fetch brings its first batch whole. A stream that is behind waits for that much
- * memory before it reads, or a crowd of them would read large batches only to drop them.
- * Pages, live streams and resumed ones start with a small claim, which seldom waits. */
-static size_t reading_claim_min(const struct reading *r, bool is_immediate)
-{
-    if (!r->is_stream || !is_immediate)
-        return CLAIM_BYTES_MIN;
-    if (r->batch_bytes == 0)
-        return r->starts_in_past ? READING_BYTES : CLAIM_BYTES_MIN;
-    return r->batch_bytes < READING_BYTES ? amount_max(r->batch_bytes, CLAIM_BYTES_MIN)
-                                          : READING_BYTES;
-}
-
-/* A batch is held only until its records are written, but output until the client reads
- * it. So a stream writes only its share, or a few slow clients would hold all memory. */
-static size_t reading_budget(const struct reading *r)
-{
-    const size_t most = r->is_stream && r->allowance.bytes < READING_BYTES
-                            ? amount_max(r->allowance.bytes, CLAIM_BYTES_MIN)
-                            : READING_BYTES;
-
-    return r->allowance.bytes < most ? r->allowance.bytes : most;
-}
-
 void reading_fetch(struct reading *r, int64_t wait_ms, bool only_with_more)
 {
     const bool has_waited = r->allowance_wait != NULL;
@@ -744,10 +724,9 @@ void reading_fetch(struct reading *r, int64_t wait_ms, bool only_with_more)
     if (due == 0)
         return;
     r->allowance_wait = NULL;
-    if (!reading_allow(r, reading_claim_min(r, is_immediate), READING_BYTES,
-                       (struct delivery){0}))
+    if (!reading_allow(r, OUTPUT_BYTES_MIN, READING_BYTES, (struct delivery){0}))
         return;
-    r->budget = reading_budget(r);
+    r->budget = amount_min(r->allowance.bytes, READING_BYTES);
     /* A fetch may wait for long. Room that was hard to get is kept all the same. */
     if (!has_waited && !is_immediate)
         reading_release(r);

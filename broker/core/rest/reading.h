@@ -80,12 +80,10 @@ struct reading {
 
     /* private */
     bool is_delayed;
-    bool starts_in_past;    /* at an offset or a time that the request names */
     bool cursor_had_epochs; /* so the cluster has that level, even if this broker lags */
     size_t budget, share_count, share_bytes, decoded_bytes;
-    size_t batch_bytes;    /* of the latest batch that was read */
-    size_t reserved_bytes; /* for the output of a large record, */
-    size_t reserved_for;   /* until the fetch of this entry of `partitions` has ended */
+    size_t output_max;  /* no further record is added */
+    size_t batch_bytes; /* of the latest batch that was read */
     struct allowance allowance;
     struct gateway_step *allowance_wait;
 };
@@ -93,12 +91,9 @@ struct reading {
 /* reading_start.c: finds the positions that the request asks for. `r` is zero but for
  * `call`, `mode` and `records_left`. Ends in mode->resume, or the call fails. */
 void reading_start(struct reading *r);
-/* Before it begins to wait for records. False: memory.limit has no room for another
- * client, and the call has failed. */
-bool reading_admit_wait(struct reading *r);
-/* Before it reads `count` partitions. False: memory.limit has no room for their state,
- * and the call has failed. */
-bool reading_admit_partitions(struct reading *r, size_t count);
+/* Before it reads `count` partitions, or begins to wait for records. False: memory.limit
+ * has no room for its state, and the call has failed. */
+bool reading_admit(struct reading *r, size_t count, bool waits);
 
 /* Fetches the idle partitions; with `only_with_more`, those known to have more. Does
  * nothing if the reading is blocked, and may block it. */

@@ -9,6 +9,7 @@
 #include <string.h>
 
 enum { PARTITION_BYTES = 600 }; /* its position, its lookup and its part of a fetch */
+enum { WAIT_BYTES = 8192 };     /* the call and the steps of a stream or long poll */
 
 struct start {
     struct reading *reading;
@@ -169,21 +170,12 @@ static void start_at_cursor(struct start *start)
     start_look_up(start);
 }
 
-bool reading_admit_wait(struct reading *r)
-{
-    if (memory_room(r->call->gateway.node->o.memory, MEMORY_CONNECTIONS))
-        return true;
-    rest_fail(r->call, &(struct rest_error){503, "THROTTLED", MEMORY_REFUSAL,
-                                            "try again later, or at another broker"});
-    return false;
-}
-
-bool reading_admit_partitions(struct reading *r, size_t count)
+bool reading_admit(struct reading *r, size_t count, bool waits)
 {
     struct gateway_call *g = &r->call->gateway;
 
-    if (memory_admit(g->node->o.memory, MEMORY_READERS, &g->reader_bytes,
-                     count * PARTITION_BYTES))
+    if (gateway_admit_reader(g->node, &g->reader_bytes,
+                             count * PARTITION_BYTES + (waits ? WAIT_BYTES : 0)))
         return true;
     r->mode->fail(r, &(struct rest_error){
                          503, "THROTTLED", MEMORY_REFUSAL,
@@ -215,7 +207,7 @@ static void start_on_topic(struct gateway_call *g, struct gateway_step *s)
                           CURSOR_PARTITIONS_MAX);
         return;
     }
-    if (!reading_admit_partitions(r, r->count))
+    if (!reading_admit(r, r->count, r->is_stream))
         return;
     CHECK(r->count > 0 && topic->topic_id.len == UUID_BYTES);
     memcpy(r->topic_id.id, topic->topic_id.data, UUID_BYTES);
@@ -224,9 +216,6 @@ static void start_on_topic(struct gateway_call *g, struct gateway_step *s)
         r->partitions[i] = (struct reading_partition){
             .partition = r->has_all_partitions ? (int32_t)i : (int32_t)start->partition,
             .at.offset = -1};
-    r->starts_in_past = start->cursor.len == 0 && group.data == NULL &&
-                        (start->is_absolute || start->offset != 0 ||
-                         start->timestamp_ms != LOOKUP_LATEST);
     if (start->cursor.len > 0)
         start_at_cursor(start);
     else if (group.data != NULL)

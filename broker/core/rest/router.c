@@ -228,7 +228,8 @@ void rest_reserve(struct rest_call *c, size_t bytes, gateway_then *then)
 
 static void router_run_handler(struct gateway_call *g, struct gateway_step *s)
 {
-    rest_of(g)->route->handler(rest_of(g));
+    if (s == NULL || !rest_step_failed(rest_of(g), s))
+        rest_of(g)->route->handler(rest_of(g));
 }
 
 /* Publishing reserves for itself. Other bodies become trees (document.h). */

@@ -115,7 +115,7 @@ static void stream_add_partitions(struct reading *r)
         stream_fail(r, &e);
         return;
     }
-    if (!reading_admit_partitions(r, count))
+    if (!reading_admit(r, count, true))
         return;
     grown = gateway_alloc(g, count * sizeof *grown);
     r->partitions = memcpy(grown, r->partitions, r->count * sizeof *grown);
@@ -271,8 +271,7 @@ void rest_stream_records(struct rest_call *c)
 
     stream->reading = (struct reading){
         .call = c, .mode = &mode, .is_stream = true, .records_left = INT64_MAX};
-    if (!reading_admit_wait(&stream->reading) ||
-        !reading_read_filters(&stream->reading, true))
+    if (!reading_read_filters(&stream->reading, true))
         return;
     stream->reading.shares_fetches = c->job == NULL;
     /* The first fetch is never shared, so a crowd's would take whole turns of the shard.

@@ -5,7 +5,6 @@
 #include "broker/core/metadata/image.h"
 #include "broker/core/node/node.h"
 #include "broker/core/rest/rest.h"
-#include "broker/core/shard/intake.h"
 #include "proto/base/check.h"
 #include "tests/support/suite.h"
 #include "tests/unit/broker/core/cluster/calls.h"
@@ -17,7 +16,7 @@
 enum { VIEWERS = 8, SHARDS = 2 };
 
 static struct fleet *f;
-static struct memory_budget budget;
+static struct memory_account *account; /* of broker 1 */
 static unsigned fetches;
 static uint32_t fetch_max_bytes[2]; /* of the first fetches */
 static enum status relay_status;
@@ -82,23 +81,27 @@ static void viewer_on_done(struct gateway_call *c)
     v->is_done = true;
 }
 
+/* With a limit it reads a page. */
 static void view(size_t i, const char *query)
 {
     struct viewer *v = &viewers[i];
 
-    *v = (struct viewer){.carrier = {.who = &v->who,
-                                     .client_id = "",
-                                     .host = "10.0.0.7:51312",
-                                     .peer = -1},
-                         .rest = {.gateway = {.carrier = &v->carrier,
-                                              .respond = viewer_on_response,
-                                              .done = viewer_on_done},
-                                  .request = {.method = REST_GET,
-                                              .path = bytes_of("/v1/topics/t/events"),
-                                              .query = bytes_of(query)},
-                                  .flush = viewer_flush},
-                         .who.principal = bytes_of("User:alice"),
-                         .events = writer_growing()};
+    *v = (struct viewer){
+        .carrier = {.who = &v->who,
+                    .client_id = "",
+                    .host = "10.0.0.7:51312",
+                    .peer = -1},
+        .rest = {.gateway = {.carrier = &v->carrier,
+                             .respond = viewer_on_response,
+                             .done = viewer_on_done},
+                 .request = {.method = REST_GET,
+                             .path = bytes_of(strstr(query, "limit=") != NULL
+                                                  ? "/v1/topics/t/records"
+                                                  : "/v1/topics/t/events"),
+                             .query = bytes_of(query)},
+                 .flush = viewer_flush},
+        .who.principal = bytes_of("User:alice"),
+        .events = writer_growing()};
     rest_begin(node_of(i), &v->rest, node_of(i)->now);
 }
 
@@ -126,7 +129,9 @@ static void produce(void)
 static void begin(void)
 {
     f = fleet_new(2, SHARDS);
-    memory_budget_init(&budget, memory_plan_make(128 << 20, SHARDS, 0), SHARDS);
+    account = memory_account_new(memory_plan_make(128 << 20, SHARDS, 0), NULL);
+    for (size_t i = 0; i < SHARDS; i++)
+        node_of(i)->o.memory = account;
     fleet_create(f, "t", (const int32_t[]){2}, 1, "1");
     relay_status = STATUS_OK;
     fleet_filter_calls(f, count_fetches);
@@ -145,11 +150,11 @@ static void end(void)
     for (size_t i = 0; i < VIEWERS; i++) {
         ck_assert(viewers[i].is_done);
         writer_release(&viewers[i].events);
-        ck_assert_uint_eq(node_shared_bytes(node_of(i)) + node_delivery_bytes(node_of(i)),
-                          0);
     }
+    ck_assert_uint_eq(memory_used(account, MEMORY_REQUESTS), 0);
+    ck_assert_uint_eq(memory_used(account, MEMORY_READERS), 0);
     fleet_free(f);
-    memory_budget_release(&budget);
+    memory_account_free(account);
 }
 
 START_TEST(one_fetch_serves_all_shards_and_one_output_each)
@@ -207,28 +212,17 @@ START_TEST(an_error_of_the_shared_fetch_ends_no_stream)
 }
 END_TEST
 
-START_TEST(a_leader_reads_for_few_streams_at_a_time)
-{
-    budget.plan.cache = 1;
-    for (unsigned shard = 0; shard < SHARDS; shard++)
-        fake_wire_node(fleet_wire(f, 2), shard)->o.memory = &budget;
-    fleet_create(f, "other", (const int32_t[]){1}, 1, "1");
-    produce();
-    produce();
-    expect_records(3);
-}
-END_TEST
-
 START_TEST(a_stream_is_refused_without_memory)
 {
     viewers[0].backlog = SIZE_MAX;
     pass_ms(4000);
     writer_release(&viewers[0].events);
-    memory_budget_update(&budget,
-                         (struct memory_sample){.kernel = budget.plan.state_max});
-    node_of(0)->o.memory = &budget;
+    size_t counted = 0;
+
+    memory_charge(account, MEMORY_READERS, &counted, 128 << 20);
     view(0, "");
-    node_of(0)->o.memory = NULL;
+    pass_ms(100);
+    memory_charge(account, MEMORY_READERS, &counted, 0);
     ck_assert_int_eq(viewers[0].rest.status, 503);
     ck_assert_uint_eq(count_in(&viewers[0], "memory.limit"), 1);
 }
@@ -238,15 +232,9 @@ static struct allowance *waiting_claim;
 
 static bool allow_small_claims(struct wire *w, struct allowance *a)
 {
-    if (a->least > SEAT_SMALL)
+    if (a->least > MEMORY_SMALL_BYTES)
         waiting_claim = a;
-    return a->least <= SEAT_SMALL;
-}
-
-/* A claim before a fetch has no estimate of the output. */
-static bool allow_large_outputs(struct wire *w, struct allowance *a)
-{
-    return a->delivery.most > 0 || allow_small_claims(w, a);
+    return a->least <= MEMORY_SMALL_BYTES;
 }
 
 static void reopen_with_short_memory(const char *query)
@@ -260,24 +248,9 @@ static void reopen_with_short_memory(const char *query)
     pass_ms(100);
 }
 
-START_TEST(a_stream_in_the_past_reads_only_with_memory_for_a_batch)
-{
-    static const char *const queries[] = {"offset=earliest", "offset=0", "offset=-1",
-                                          "timestamp_ms=0"};
-
-    reopen_with_short_memory(queries[_i]);
-    ck_assert_ptr_nonnull(waiting_claim);
-    ck_assert_uint_eq(viewers[0].events.len, 0);
-    node_of(0)->o.wire->allow = NULL;
-    waiting_claim->ready(waiting_claim);
-    pass_ms(100);
-    expect_records(1);
-}
-END_TEST
-
 static bool allow_growing_share(struct wire *w, struct allowance *a)
 {
-    a->share = fetches == 0 ? 0 : 256 << 10;
+    a->bytes = fetches == 0 ? a->least : 256 << 10;
     return true;
 }
 
@@ -300,30 +273,6 @@ START_TEST(a_stream_reads_only_its_share)
 }
 END_TEST
 
-START_TEST(a_stream_that_falls_behind_claims_the_size_of_its_last_batch)
-{
-    enum { RECORDS = 8000 }; /* about 150 KB */
-
-    for (size_t i = 0; i < VIEWERS; i++)
-        viewers[i].backlog = i == 0 ? 1 << 20 : SIZE_MAX;
-    for (size_t i = 0; i < 20; i++) {
-        fleet_produce(f, 2, "t", RECORDS);
-        pass_ms(20);
-    }
-    waiting_claim = NULL;
-    node_of(0)->o.wire->allow = allow_large_outputs;
-    viewers[0].backlog = 0;
-    pass_ms(300);
-    ck_assert_ptr_nonnull(waiting_claim);
-    ck_assert_uint_gt(waiting_claim->least, 10 * (size_t)RECORDS);
-    ck_assert_uint_lt(waiting_claim->least, 30 * (size_t)RECORDS);
-    node_of(0)->o.wire->allow = NULL;
-    waiting_claim->ready(waiting_claim);
-    pass_ms(100);
-    ck_assert_uint_eq(count_in(&viewers[0], "\"offset\":"), 1 + 20 * (size_t)RECORDS);
-}
-END_TEST
-
 START_TEST(a_live_or_resumed_stream_of_small_batches_does_not_wait_for_memory)
 {
     char query[256] = "";
@@ -341,6 +290,25 @@ START_TEST(a_live_or_resumed_stream_of_small_batches_does_not_wait_for_memory)
 }
 END_TEST
 
+START_TEST(after_an_expired_wait_a_stream_asks_again_and_a_page_fails)
+{
+    enum { RECORDS = 8000 }; /* about 150 KB */
+
+    for (size_t i = 0; i < VIEWERS; i++)
+        viewers[i].backlog = SIZE_MAX;
+    fleet_produce(f, 2, "t", RECORDS);
+    reopen_with_short_memory(_i ? "offset=1&limit=1" : "offset=1");
+    ck_assert_uint_gt(waiting_claim->least, 10 * (size_t)RECORDS);
+    pass_ms(MEMORY_WAIT_MS);
+    node_of(0)->o.wire->allow = NULL;
+    waiting_claim->bytes = 0;
+    waiting_claim->ready(waiting_claim);
+    pass_ms(300);
+    ck_assert_int_eq(viewers[0].rest.status, _i ? 503 : 200);
+    ck_assert_uint_eq(count_in(&viewers[0], "\"offset\":"), _i ? 0 : RECORDS);
+}
+END_TEST
+
 void add_tests(TCase *tc)
 {
     tcase_add_checked_fixture(tc, begin, end);
@@ -348,12 +316,10 @@ void add_tests(TCase *tc)
     tcase_add_test(tc, a_slow_viewer_reads_alone_and_joins_again);
     tcase_add_test(tc, after_a_change_of_the_metadata_the_leader_authorizes_each_again);
     tcase_add_test(tc, an_error_of_the_shared_fetch_ends_no_stream);
-    tcase_add_test(tc, a_leader_reads_for_few_streams_at_a_time);
     tcase_add_test(tc, a_stream_is_refused_without_memory);
-    tcase_add_loop_test(tc, a_stream_in_the_past_reads_only_with_memory_for_a_batch, 0,
-                        4);
     tcase_add_test(tc, a_stream_reads_only_its_share);
-    tcase_add_test(tc, a_stream_that_falls_behind_claims_the_size_of_its_last_batch);
     tcase_add_loop_test(
         tc, a_live_or_resumed_stream_of_small_batches_does_not_wait_for_memory, 0, 2);
+    tcase_add_loop_test(tc, after_an_expired_wait_a_stream_asks_again_and_a_page_fails, 0,
+                        2);
 }

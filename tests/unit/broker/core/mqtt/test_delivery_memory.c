@@ -103,7 +103,7 @@ START_TEST(clients_share_a_large_retained_message_until_it_is_sent)
     cluster_subscribe(a, "t", 0);
     cluster_pass_ms(1000);
     cluster_subscribe(b, "t", 0);
-    ck_assert_uint_eq(cluster_delivery_bytes() - others.bytes / LARGE, 1);
+    ck_assert_uint_eq(cluster_delivery_bytes() / LARGE, 1);
     a->is_blocked = b->is_blocked = false;
     cluster_pass_ms(1000);
     EXPECT(a, "PUBLISH retain t=<200000>");
