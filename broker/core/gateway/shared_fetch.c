@@ -25,6 +25,7 @@ struct shared_fetch {
     const char *why;
     ProtobufCMessage *answer;
     struct bytes payload;
+    struct buf *copy; /* of the payload, one for all other shards; or NULL */
     struct shared_output outputs[SHARED_FETCH_OUTPUTS_MAX];
     size_t output_count;
 };
@@ -80,6 +81,7 @@ static void shared_fetch_deliver(struct shared_fetch *f)
 
 static void shared_fetch_free(struct shared_fetch *f)
 {
+    buf_unref(f->copy);
     arena_release(&f->carrier.arena);
     free(f);
 }
@@ -107,7 +109,12 @@ static void shared_fetch_on_answer(struct gateway_call *c, struct gateway_step *
     } else {
         f->why = f->why != NULL ? gateway_text(c, bytes_of(f->why)) : NULL;
         f->answer = f->answer != NULL ? shared_fetch_copy_message(f, f->answer) : NULL;
-        f->payload = shared_fetch_copy(f, f->payload);
+        if (s->shared->copy == NULL &&
+            (s->shared->copy = buf_new(f->payload.len)) != NULL && f->payload.len > 0)
+            memcpy(s->shared->copy->data, f->payload.data, f->payload.len);
+        CHECK(s->shared->copy != NULL);
+        f->copy = buf_ref(s->shared->copy);
+        f->payload.data = f->copy->data;
     }
     gateway_finish(c);
 }

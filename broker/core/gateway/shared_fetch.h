@@ -3,7 +3,7 @@
  *
  * One fetch for all calls of a broker that want the same records at the same time, as
  * live viewers of a partition do. Calls of a shard join by a key; one shard sends the
- * fetch, and each other shard that has members gets one copy of the answer.
+ * fetch, and the other shards share one copy of its records.
  *
  * The fetch runs in the name of the call that started it. So a joining call must know
  * that its client may read the partitions, and must fetch alone after an error.
