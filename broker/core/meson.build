@@ -50,7 +50,7 @@ broker_core_sources = files(
   'gateway/offset_lookup.c',
   'gateway/publish.c',
   'gateway/publish_plan.c',
-  'gateway/shared_bytes.c', 'gateway/shared_fetch.c',
+  'gateway/open_batch.c', 'gateway/shared_bytes.c', 'gateway/shared_fetch.c',
   'group/assigned_topics.c',
   'group/classic/classic_join.c',
   'group/classic/classic_member.c',

@@ -2,6 +2,7 @@
 #include "broker/core/gateway/call.h"
 
 #include "broker/core/coordinator/internal_topic.h"
+#include "proto/base/amount.h"
 #include "proto/base/check.h"
 #include "proto/base/memory.h"
 
@@ -44,6 +45,18 @@ char *gateway_format(struct gateway_call *c, const char *format, ...)
     vsnprintf(text, sizeof text, format, args);
     va_end(args);
     return gateway_text(c, bytes_of(text));
+}
+
+/* Decoding a body may always take the smallest maximum, and the body adds up to half. */
+bool gateway_admit_item(struct node *n, size_t bytes)
+{
+    const struct memory_plan *plan = memory_account_plan(n->o.memory);
+
+    if (bytes <= memory_seen_item_max(node_memory(n)) ||
+        bytes <= amount_max(plan->configured_item, plan->limit / 8) / 2 * 3)
+        return true;
+    memory_note_refusal(n->o.memory, MEMORY_REQUESTS, bytes);
+    return false;
 }
 
 bool gateway_admit_reader(struct node *n, size_t *counted, size_t bytes)

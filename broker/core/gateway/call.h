@@ -81,6 +81,8 @@ char *gateway_text(struct gateway_call *c, struct bytes text);
 char *gateway_format(struct gateway_call *c, const char *format, ...)
     __attribute__((format(printf, 2, 3)));
 
+/* Whether an item and its copies are within the maximum. Otherwise that is noted. */
+bool gateway_admit_item(struct node *n, size_t bytes);
 /* memory_admit in MEMORY_READERS. Up to 8 KiB are only charged: the connection that they
  * belong to was admitted. */
 bool gateway_admit_reader(struct node *n, size_t *counted, size_t bytes);

@@ -398,9 +398,11 @@ static void live_on_advanced(struct mqtt_tail *tail, const struct mqtt_advance *
     if (a->is_deleted)
         metric_add(tail->node->o.metrics, METRIC_MQTT_SKIPPED,
                    (uint64_t)(a->to - a->from) * t->live_counts[a->partition]);
-    for (in = a->to < a->from ? LIST_FIRST(&t->interests) : NULL; in != NULL;
-         in = LIST_NEXT(in, of_topic))
-        if (in->is_located)
+    for (in = a->to < a->from || a->is_too_large ? LIST_FIRST(&t->interests) : NULL;
+         in != NULL; in = LIST_NEXT(in, of_topic))
+        if (in->is_located && a->is_too_large) /* a scan decides for each cursor */
+            mqtt_interest_rewind(in, a->partition, INT64_MAX);
+        else if (in->is_located)
             cursor_cut(&in->cursors[a->partition], a->to);
     if (t->live_counts[a->partition] == 0)
         mqtt_tail_stop(tail, a->partition);
@@ -515,6 +517,7 @@ static void scan_on_advanced(struct mqtt_tail *tail, const struct mqtt_advance *
             cursor->next = a->to;
         if (a->is_at_end && cursor->sent_below > cursor->next)
             cursor->sent_below = cursor->next;
+        in->client->outbox.is_too_large |= a->is_too_large && cursor->next == a->to;
         cursor->state = CURSOR_BEHIND;
         cursor_try_live(in, a->partition, a->is_at_end);
         hub_note_served(in->client);
@@ -542,7 +545,8 @@ static void topic_on_schedule(struct node *n, struct timer *timer)
     TAILQ_FOREACH (in, &t->behind, behind) {
         const bool has_room = mqtt_subscriber_wants_records(in->client);
 
-        if (memory_is_waiting(&in->client->outbox.wait))
+        if (memory_is_waiting(&in->client->outbox.wait) ||
+            in->client->outbox.is_too_large)
             continue;
         for (int32_t i = 0;
              (has_room || in->client->outbox.missing > 0) && i < t->scan.count; i++) {

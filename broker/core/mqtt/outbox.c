@@ -76,6 +76,10 @@ bool mqtt_outbox_reserve(struct mqtt_client *c, struct memory_hold *to, size_t b
 
     CHECK(to->bytes == 0);
     to->kind = o->grant.kind = MEMORY_OUTPUT;
+    if (bytes > MEMORY_MEDIUM_BYTES && !gateway_admit_item(c->node, 2 * bytes)) {
+        o->is_too_large = true; /* beside its batch */
+        return false;
+    }
     /* A smaller message, of another partition, leaves the wait and its grant in place. */
     if (bytes < o->wait.least && memory_try_reserve(node_memory(c->node), to, bytes))
         return true;
@@ -611,6 +615,10 @@ void mqtt_outbox_tick(struct mqtt_client *c)
         mqtt_client_close(c, (struct mqtt_error){
                                  MQTT_QUOTA_EXCEEDED,
                                  "the client does not acknowledge, and memory is short"});
+    if (o->is_too_large)
+        mqtt_client_close(
+            c, (struct mqtt_error){MQTT_QUOTA_EXCEEDED,
+                                   "a stored batch is too large for memory.limit"});
     if (gives_back)
         o->refused_bytes = o->bytes;
     while (gives_back && o->count > 0) {

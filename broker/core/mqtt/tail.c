@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "broker/core/mqtt/tail.h"
 
+#include "broker/core/gateway/open_batch.h"
 #include "broker/core/gateway/shared_fetch.h"
 #include "broker/core/metadata/image.h"
 #include "broker/core/mqtt/filter.h"
@@ -21,7 +22,6 @@ enum {
     TAIL_MARGIN_MS = 3000,
     TAIL_WATCH_MS = 250,                 /* for leaders that have changed */
     DECODED_BYTES_MAX = 4 * 1024 * 1024, /* no further batch of a fetch is opened */
-    DECOMPRESSED_BYTES_MAX = 64 * 1024 * 1024,
 };
 
 struct tail_fetch {
@@ -38,16 +38,14 @@ static int32_t tail_leader(const struct mqtt_tail *t, int32_t partition)
 
 /* ---- responses ---- */
 
-/* A batch that can never be opened is passed, or it would stop the partition for all. */
-static void tail_take_batch(struct tail_fetch *f, int32_t partition,
-                            const struct read_batch *b)
+/* A batch that no broker can open is passed, or it would stop the partition for all. */
+static enum status tail_take_batch(struct tail_fetch *f, int32_t partition,
+                                   const struct read_batch *b)
 {
     struct mqtt_tail *t = f->job.owner;
-    const uint64_t most = memory_item_max(t->node->o.memory) / 8;
     struct iterate it;
     struct record record;
-    enum status status = iterate_begin(
-        &it, b->data, most < DECOMPRESSED_BYTES_MAX ? most : DECOMPRESSED_BYTES_MAX);
+    enum status status = gateway_open_batch(t->node, &it, b->data);
 
     if (!status) {
         f->decoded += reader_left(&it.reader);
@@ -55,17 +53,19 @@ static void tail_take_batch(struct tail_fetch *f, int32_t partition,
             if (record.offset >= t->partitions[partition].at.offset &&
                 mqtt_name_is_valid(record.key))
                 t->verbs->record(t, partition, &it.batch, &record);
-        iterate_end(&it);
+        gateway_close_batch(t->node, &it);
     }
-    if (status == STATUS_AGAIN)
-        return;
+    if (status == STATUS_AGAIN || status == STATUS_NO_MEMORY ||
+        status == STATUS_RECORD_LIST_TOO_LARGE)
+        return status == STATUS_AGAIN ? STATUS_OK : status;
     metric_add(t->node->o.metrics, METRIC_MQTT_SKIPPED, (uint64_t)b->header.count);
     node_log(t->node, LOG_LEVEL_WARN, "mqtt.skipped",
              "subscribers do not get the batch at offset %" PRId64 " of %s/%d: %s",
              b->header.base_offset, t->topic, partition,
              status == STATUS_MESSAGE_TOO_LARGE
-                 ? "the batch decompresses to more than 64 MiB, or 1/16 of memory.limit"
+                 ? "the batch decompresses to more than 64 MiB"
                  : status_text(status));
+    return STATUS_OK;
 }
 
 static enum status tail_take_batches(struct tail_fetch *f,
@@ -83,8 +83,9 @@ static enum status tail_take_batches(struct tail_fetch *f,
             status = STATUS_CORRUPT_MESSAGE;
             break;
         }
-        if (b.role == BATCH_DELIVERED)
-            tail_take_batch(f, result->partition, &b);
+        if (b.role == BATCH_DELIVERED &&
+            (status = tail_take_batch(f, result->partition, &b)))
+            break;
         read_position_advance(at, reader.offset, b.header.leader_epoch);
     }
     partition_reader_release(&reader);
@@ -118,6 +119,7 @@ static enum status tail_take_result(struct tail_fetch *f, const Leat__FetchResul
         break;
     }
     a.to = at->offset;
+    a.is_too_large = status == STATUS_RECORD_LIST_TOO_LARGE;
     a.is_deleted = verdict == READ_DELETED;
     t->verbs->advanced(t, &a);
     return status;

@@ -16,6 +16,7 @@ struct mqtt_advance {
     int64_t from, to; /* `to` is less if the log is shorter than it was */
     bool is_deleted;  /* retention has removed that range */
     bool is_at_end;
+    bool is_too_large; /* the batch at `to`, for memory.limit */
 };
 
 /* None of them may release the tail. */

@@ -263,6 +263,7 @@ static void node_free(struct node *n)
     writer_release(&inner(n)->news);
     free(inner(n)->missed_beats);
     free(inner(n)->shard_disks);
+    memory_cancel(&n->batch_wait);
     map_release(&n->shared_fetches);
     heap_release(&n->timers);
     image_release(n->image);

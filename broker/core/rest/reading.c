@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "broker/core/rest/reading.h"
 
+#include "broker/core/gateway/open_batch.h"
 #include "broker/core/gateway/shared_fetch.h"
 #include "broker/core/metadata/image.h"
 #include "broker/core/rest/reading_share.h"
@@ -13,10 +14,9 @@
 #include <inttypes.h>
 
 enum {
-    DECOMPRESSED_BYTES_MAX = 64 * 1024 * 1024, /* of one batch */
-    DECODED_BYTES_MAX = 8 * 1024 * 1024,       /* no further batch of a fetch is opened */
-    LARGE_RECORD_BYTES = 256 * 1024,           /* it comes first in its output */
-    RECORD_FRAMING_BYTES = 7,                  /* at least, in a batch */
+    DECODED_BYTES_MAX = 8 * 1024 * 1024, /* no further batch of a fetch is opened */
+    LARGE_RECORD_BYTES = 256 * 1024,     /* it comes first in its output */
+    RECORD_FRAMING_BYTES = 7,            /* at least, in a batch */
     OUTPUT_BYTES_MIN = READING_BYTES / 16,
     RELAY_MARGIN_MS = 3000,
     HEADER_OUTPUT_BYTES = 32, /* {"name":"","value":null} */
@@ -126,7 +126,7 @@ static size_t reading_output_bound(const struct record *record)
  * comes first in its output, and is fetched again once there is memory for it: AGAIN. */
 static enum status reading_admit_record(struct reading *r,
                                         const struct reading_partition *p,
-                                        const struct record *record)
+                                        const struct record *record, size_t batch_bytes)
 {
     size_t output;
 
@@ -135,13 +135,10 @@ static enum status reading_admit_record(struct reading *r,
     if (reading_output_bytes(r) >= LARGE_RECORD_BYTES)
         return STATUS_AGAIN;
     output = reading_output_bound(record);
-    if (output / 2 > memory_item_max(r->call->gateway.node->o.memory))
+    if (!gateway_admit_item(r->call->gateway.node, output + batch_bytes))
         return STATUS_RECORD_LIST_TOO_LARGE;
-    r->allowance = (struct allowance){.request = r->call->gateway.carrier,
-                                      .least = output,
-                                      .most = output,
-                                      .is_unmetered = true,
-                                      .ready = reading_on_allowance_ready};
+    r->allowance.least = r->allowance.most = output;
+    r->allowance.is_unmetered = true;
     if (reading_ask(r))
         return STATUS_OK;
     r->has_dropped = true;
@@ -163,13 +160,6 @@ static bool reading_has_room(const struct reading *r, const struct partition_sha
            reading_output_bytes(r) < r->output_max;
 }
 
-static size_t reading_decompressed_max(const struct reading *r)
-{
-    const uint64_t most = memory_item_max(r->call->gateway.node->o.memory) / 16;
-
-    return most < DECOMPRESSED_BYTES_MAX ? most : DECOMPRESSED_BYTES_MAX;
-}
-
 static void reading_advance(struct reading_partition *p, int64_t next, int32_t epoch)
 {
     struct read_position at = cursor_place_load(&p->at);
@@ -184,12 +174,12 @@ static enum status reading_take_batch(struct reading *r, struct reading_partitio
 {
     struct iterate it;
     struct record record;
-    enum status status = iterate_begin(&it, data, reading_decompressed_max(r));
+    enum status status = gateway_open_batch(r->call->gateway.node, &it, data);
     enum status stop = STATUS_OK;
     size_t decoded;
 
     if (status)
-        return status;
+        return status == STATUS_RECORD_LIST_TOO_LARGE ? STATUS_MESSAGE_TOO_LARGE : status;
     decoded = reader_left(&it.reader) + BATCH_HEADER;
     r->decoded_bytes += decoded;
     while (!(status = iterate_next(&it, &record))) {
@@ -199,7 +189,7 @@ static enum status reading_take_batch(struct reading *r, struct reading_partitio
 
         if (record.offset < p->at.offset)
             continue;
-        stop = reading_has_room(r, share) ? reading_admit_record(r, p, &record)
+        stop = reading_has_room(r, share) ? reading_admit_record(r, p, &record, decoded)
                                           : STATUS_AGAIN;
         if (stop)
             break;
@@ -213,7 +203,7 @@ static enum status reading_take_batch(struct reading *r, struct reading_partitio
     }
     if (status == STATUS_AGAIN) /* compaction may have left a gap at the end */
         reading_advance(p, batch_next_offset(&it.batch), it.batch.leader_epoch);
-    iterate_end(&it);
+    gateway_close_batch(r->call->gateway.node, &it);
     return status == STATUS_AGAIN ? STATUS_OK : status ? status : stop;
 }
 
@@ -334,16 +324,12 @@ static void reading_fail(struct reading *r, const struct reading_partition *p,
                          enum status status)
 {
     struct gateway_call *g = &r->call->gateway;
-    const size_t most = reading_decompressed_max(r);
     const char *why =
         status == STATUS_RECORD_LIST_TOO_LARGE
-            ? "as JSON, the record takes more than a quarter of memory.limit"
-        : status != STATUS_MESSAGE_TOO_LARGE
-            ? status_text(status)
-            : gateway_format(g, "a batch decompresses to more than %zu MiB%s", most >> 20,
-                             most < DECOMPRESSED_BYTES_MAX
-                                 ? ", which is all that memory.limit allows"
-                                 : "");
+            ? "as JSON, the record is too large for memory.limit"
+        : status == STATUS_MESSAGE_TOO_LARGE
+            ? "a batch decompresses to more than 64 MiB, or than memory.limit allows"
+            : status_text(status);
     struct rest_error e = rest_error_of(
         status, gateway_format(g, "%s/%d at offset %" PRId64 ": %s", r->call->names[0],
                                p->partition, p->at.offset, why));

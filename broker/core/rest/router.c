@@ -215,7 +215,7 @@ static void router_fail_no_route(struct rest_call *c)
 
 void rest_reserve(struct rest_call *c, size_t bytes, gateway_then *then)
 {
-    if (bytes > memory_item_max(c->gateway.node->o.memory))
+    if (!gateway_admit_item(c->gateway.node, 2 * c->request.body.len + bytes))
         rest_fail(c, &(struct rest_error){413, "BODY_TOO_LARGE",
                                           "decoding this body takes more memory than the "
                                           "broker's memory.limit allows for one request",

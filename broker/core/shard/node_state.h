@@ -88,8 +88,12 @@ struct node {
         uint32_t waiting_count, running_count;
     } stats_queues[3];
 
-    struct mqtt_shard *mqtt;   /* mqtt/shard.h; NULL until it is needed */
-    struct map shared_fetches; /* gateway/shared_fetch.h */
+    struct mqtt_shard *mqtt;       /* mqtt/shard.h; NULL until it is needed */
+    struct map shared_fetches;     /* gateway/shared_fetch.h */
+    struct memory_wait batch_wait; /* gateway/open_batch.c */
+    struct memory_hold batch_hold;
+    uint32_t batch_crc;   /* of the latest large batch, */
+    size_t batch_exceeds; /* which decompresses to more than this */
 
     size_t charged[MEMORY_PARTS];
 

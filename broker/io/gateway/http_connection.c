@@ -7,6 +7,7 @@
 #include "broker/core/settings/listener_config.h"
 #include "broker/io/gateway/credentials.h"
 #include "broker/io/http/http.h"
+#include "proto/base/amount.h"
 #include "proto/base/memory.h"
 
 #include <stdlib.h>
@@ -23,9 +24,9 @@ static const struct rest_error head_too_large = {
     431, "HEADERS_TOO_LARGE", "the request line and the headers have more than 64 KiB",
     "send fewer or shorter headers"};
 static const struct rest_error body_too_large = {
-    413, "BODY_TOO_LARGE", "the body is larger than the setting http.body.bytes.max",
-    "send it in several requests, or raise the setting; by default it is at most 1/32 of "
-    "memory.limit"};
+    413, "BODY_TOO_LARGE",
+    "the body is larger than http.body.bytes.max or memory.limit allows",
+    "send it in several requests, or raise these settings"};
 
 /* ---- calls ---- */
 
@@ -220,6 +221,13 @@ static enum head_verdict http_authenticate(struct connection *c,
     return HEAD_ANSWERED;
 }
 
+/* The batches take as much memory as the body. */
+static bool http_admit_body(const struct connection *c, uint64_t bytes)
+{
+    return bytes <= (uint64_t)config_number(c->set->o.config, CONFIG_HTTP_BODY_BYTES) &&
+           gateway_admit_item(c->set->o.node, 2 * bytes);
+}
+
 static enum head_verdict http_check_head(struct connection *c,
                                          const struct http_head *head)
 {
@@ -246,9 +254,7 @@ static enum head_verdict http_check_head(struct connection *c,
     }
     verdict = http_authenticate(c, head);
     state->is_admitted = verdict == HEAD_ADMITTED;
-    if (state->is_admitted &&
-        head->content_length >
-            (uint64_t)config_number(c->set->o.config, CONFIG_HTTP_BODY_BYTES)) {
+    if (state->is_admitted && !http_admit_body(c, head->content_length)) {
         http_refuse_last(c, head, &body_too_large);
         return HEAD_ANSWERED;
     }
@@ -272,7 +278,8 @@ static size_t http_find_body(struct connection *c, struct input in, size_t *whol
 {
     struct http_state *state = c->protocol_state;
     const size_t bytes_max =
-        (size_t)config_number(c->set->o.config, CONFIG_HTTP_BODY_BYTES);
+        amount_min((size_t)config_number(c->set->o.config, CONFIG_HTTP_BODY_BYTES),
+                   state->item_max / 2);
     uint8_t *at = (uint8_t *)(uintptr_t)in.data + state->head_bytes;
     const size_t len = in.len - state->head_bytes;
     const size_t encoded_max = 2 * bytes_max + CHUNK_OVERHEAD_BYTES;
@@ -287,7 +294,7 @@ static size_t http_find_body(struct connection *c, struct input in, size_t *whol
     }
     progress = http_chunks_decode(state->chunks, at, len);
     *body = (struct bytes){at, progress.decoded};
-    if (progress.decoded > bytes_max || progress.taken >= encoded_max)
+    if (!http_admit_body(c, progress.decoded) || progress.taken >= encoded_max)
         http_refuse_last(c, NULL, &body_too_large);
     else if (progress.is_malformed)
         http_refuse_malformed(c, "the chunked body is malformed");
@@ -332,6 +339,7 @@ static size_t http_take_head(struct connection *c, struct input in,
     if (verdict != HEAD_ADMITTED || c->state != CONNECTION_OPEN)
         return verdict == HEAD_ANSWERED ? len : 0;
     state->head_bytes = len;
+    state->item_max = memory_seen_item_max(c->set->memory);
     state->body_bytes = (size_t)head->content_length;
     state->chunks = head->is_chunked ? http_chunks_new() : NULL;
     if (http_has_body(head) && in.len == len && head->expect.len > 0 && !head->is_old)

@@ -21,6 +21,7 @@ struct http_state {
     size_t scanned;             /* for http_head_length */
     size_t head_bytes;          /* 0: its head is incomplete or not checked */
     size_t body_bytes;          /* by Content-Length */
+    size_t item_max;            /* memory_item_max when its head came */
     struct http_chunks *chunks; /* or NULL */
 
     /* The login that the connection's principal comes from, if has_login. */

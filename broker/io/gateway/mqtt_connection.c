@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "broker/io/gateway/mqtt_connection.h"
 
+#include "broker/core/gateway/call.h"
 #include "broker/core/mqtt/client.h"
 #include "broker/core/node/node.h"
 #include "broker/core/shard/metrics.h"
@@ -349,6 +350,9 @@ static struct mqtt_error mqtt_check_frame(const struct connection *c,
         frame->bytes > (size_t)config_number(c->set->o.config, CONFIG_MQTT_PACKET_BYTES))
         return (struct mqtt_error){MQTT_PACKET_TOO_LARGE,
                                    "an MQTT packet is larger than mqtt.packet.bytes.max"};
+    if (!gateway_admit_item(c->set->o.node, 2 * frame->bytes)) /* with its batch */
+        return (struct mqtt_error){MQTT_PACKET_TOO_LARGE,
+                                   "an MQTT packet is too large for memory.limit"};
     if (credentials_have_expired(c))
         return login_expired;
     return (struct mqtt_error){0};

@@ -47,6 +47,36 @@ class Readers(SystemTest):
         until(lambda: stream().recv(12)[9:] == b"200")
 
 
+class LargeItems(SystemTest):
+    def setUp(self):
+        super().setUp()
+        self.node = self.broker(args=[*SUBSCRIPTIONS, "--shards", "2", "--memory.limit", "64MiB",
+                                      "--mqtt.packet.bytes.max", "64MiB"])
+        self.api = Api(self, self.node)
+
+    def test_a_body_is_refused_only_if_it_cannot_fit(self):
+        self.api.create("t")
+        self.api.ok("POST", f"{RECORDS}?lines=true", (b"x" * 99_999 + b"\n") * 80)
+        self.assertIn("memory.limit", str(self.api.fails(
+            413, "BODY_TOO_LARGE", "POST", f"{RECORDS}?lines=true",
+            (b"x" * 79 + b"\n") * 100_000)))
+        self.assertLess(self.node._stat("VmHWM:"), 64 << 10)
+
+    def test_a_packet_that_cannot_fit_is_refused(self):
+        _, body = Device(self, self.node).open("").exchange(b"\x30\x80\x80\x80\x10")  # 32 MiB
+        self.assertEqual(body[0], 0x95)
+
+    def test_a_compressed_batch_of_a_tenth_of_the_limit_is_read(self):
+        self.api.create("mqtt", 1)
+        device = Device(self, self.node).open("")
+        device.subscribe("a")
+        value = "x" * 6_700_000
+        self.node.leat("produce", "mqtt", "--key", "a", "-z", "gzip", input=value, check=True)
+        self.assertTrue(device.payloads(1) == [value.encode()])
+        self.assertTrue(self.api.values("mqtt") == [value])
+        self.assertLess(self.node._stat("VmHWM:"), 64 << 10)
+
+
 class Subscribers(SystemTest):
     def test_mqtt_clients_that_take_nothing_hold_little_memory_and_miss_nothing(self):
         node = self.broker(args=[*SUBSCRIPTIONS, "--memory.limit", "256M", "--shards", "1"])

@@ -20,7 +20,7 @@ foreach name, wraps : {
   'admissions': [],
   'client': '-Wl,--wrap=node_cannot_route',
   'delivery_memory': [],
-  'hub': '-Wl,--wrap=gateway_payload,--wrap=restore_has_marked',
+  'hub': '-Wl,--wrap=gateway_payload,--wrap=iterate_begin,--wrap=restore_has_marked',
   'inbox': [],
   'outbox': [],
   'ownership': [],

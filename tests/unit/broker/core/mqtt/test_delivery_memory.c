@@ -192,6 +192,20 @@ START_TEST(unacknowledged_names_close_a_client_only_while_their_memory_is_wanted
 }
 END_TEST
 
+START_TEST(a_message_above_the_maximum_is_an_error_and_a_noted_refusal)
+{
+    struct device *d = CONNECT("a");
+
+    ck_assert(
+        !mqtt_outbox_reserve(d->client, &(struct memory_hold){0}, MEMORY_LIMIT / 2));
+    ck_assert_uint_eq(
+        memory_take_refusal(cluster_node(GATEWAY)->o.memory, MEMORY_REQUESTS),
+        MEMORY_LIMIT);
+    cluster_pass_ms(1000);
+    EXPECT(d, "DISCONNECT 97; closed");
+}
+END_TEST
+
 void add_tests(TCase *tc)
 {
     tcase_add_checked_fixture(tc, cluster_setup, delivery_teardown);
@@ -207,4 +221,5 @@ void add_tests(TCase *tc)
         tc, a_message_above_the_share_of_a_blocked_client_is_not_read_again_and_again);
     tcase_add_test(tc,
                    unacknowledged_names_close_a_client_only_while_their_memory_is_wanted);
+    tcase_add_test(tc, a_message_above_the_maximum_is_an_error_and_a_noted_refusal);
 }

@@ -7,10 +7,18 @@
 #include "tests/unit/broker/core/mqtt/cluster.h"
 
 static bool damages_payloads, renews_checksums, marks_all_as_restored;
+static size_t decompressed_bytes; /* of every compressed batch */
 
 struct bytes __real_gateway_payload(struct gateway_step *s);
 struct bytes __wrap_gateway_payload(struct gateway_step *s);
 bool __wrap_restore_has_marked(const struct batch *b);
+enum status __real_iterate_begin(struct iterate *it, struct bytes data, size_t limit);
+enum status __wrap_iterate_begin(struct iterate *it, struct bytes data, size_t limit);
+
+enum status __wrap_iterate_begin(struct iterate *it, struct bytes data, size_t limit)
+{
+    return __real_iterate_begin(it, data, limit < decompressed_bytes ? 0 : limit);
+}
 
 struct bytes __wrap_gateway_payload(struct gateway_step *s)
 {
@@ -230,7 +238,8 @@ START_TEST(a_batch_that_is_too_large_to_decompress_is_skipped_and_logged)
 {
     struct device *d = cluster_subscribe(CONNECT("a"), "t", 0);
 
-    produce_batch((struct ask_batch){.key = "t", .bytes = 65 << 20, .codec = CODEC_ZSTD});
+    decompressed_bytes = 65 << 20;
+    produce_batch((struct ask_batch){.key = "t", .bytes = 1000, .codec = CODEC_GZIP});
     STORE("t", "next");
     EXPECT(d, "PUBLISH t=next");
     ck_assert_uint_eq(cluster_metric(GATEWAY, METRIC_MQTT_SKIPPED), 1);
@@ -253,6 +262,44 @@ START_TEST(a_batch_with_a_valid_checksum_and_invalid_records_is_skipped)
 }
 END_TEST
 
+START_TEST(a_large_compressed_batch_waits_for_memory)
+{
+    struct device *d = cluster_subscribe(CONNECT("a"), "t", 0);
+    struct memory_shard *memory = node_memory(cluster_node(GATEWAY));
+    struct memory_hold others = {0};
+
+    memory_hold_set(memory, &others, MEMORY_LIMIT);
+    decompressed_bytes = 20 << 20;
+    produce_batch((struct ask_batch){.key = "u", .bytes = 1000, .codec = CODEC_GZIP});
+    STORE("t", "next");
+    cluster_pass_ms(1000);
+    EXPECT(d, "");
+    memory_hold_set(memory, &others, 0);
+    EXPECT(d, "PUBLISH t=next");
+    ck_assert_uint_eq(cluster_metric(GATEWAY, METRIC_MQTT_SKIPPED), 0);
+}
+END_TEST
+
+START_TEST(a_batch_above_the_maximum_closes_its_subscribers_and_is_not_skipped)
+{
+    struct device *d = cluster_subscribe(CONNECT("a", .expiry_s = HOUR_S), "t", 1);
+    struct memory_account *account = cluster_node(GATEWAY)->o.memory;
+    size_t state = 0;
+
+    memory_charge(account, MEMORY_PARTITIONS, &state, MEMORY_LIMIT);
+    cluster_settle();
+    decompressed_bytes = 17 << 20;
+    produce_batch((struct ask_batch){.key = "u", .bytes = 1000, .codec = CODEC_GZIP});
+    STORE("t", "next", .qos = 1);
+    cluster_pass_ms(3000);
+    EXPECT(d, "DISCONNECT 97; closed");
+    memory_charge(account, MEMORY_PARTITIONS, &state, 0);
+    cluster_settle();
+    EXPECT(OPEN("a", .expiry_s = HOUR_S), "CONNACK present; PUBLISH#1025 q1 t=next");
+    ck_assert_uint_eq(cluster_metric(GATEWAY, METRIC_MQTT_SKIPPED), 0);
+}
+END_TEST
+
 void add_tests(TCase *tc)
 {
     tcase_add_checked_fixture(tc, hub_setup, cluster_teardown);
@@ -269,4 +316,7 @@ void add_tests(TCase *tc)
     tcase_add_test(tc, a_batch_with_a_wrong_checksum_is_fetched_again_after_a_pause);
     tcase_add_test(tc, a_batch_that_is_too_large_to_decompress_is_skipped_and_logged);
     tcase_add_test(tc, a_batch_with_a_valid_checksum_and_invalid_records_is_skipped);
+    tcase_add_test(tc, a_large_compressed_batch_waits_for_memory);
+    tcase_add_test(tc,
+                   a_batch_above_the_maximum_closes_its_subscribers_and_is_not_skipped);
 }
