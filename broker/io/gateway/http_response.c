@@ -86,6 +86,10 @@ static void response_send_body(struct connection *c, struct writer *body)
         output_bytes(&c->out, body->data, body->len);
         return;
     }
+    if (body->len > MEMORY_MEDIUM_BYTES) { /* it stays in the lane of its reservation */
+        memory_hold_set(c->set->memory, &c->output, 0);
+        c->output.lane = MEMORY_LARGE;
+    }
     taken = shared_bytes_take(body, NULL);
     output_slice(&c->out, &taken);
 }

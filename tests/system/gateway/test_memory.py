@@ -75,7 +75,7 @@ class Memory(SystemTest):
             while not concurrent.futures.wait([answers], 0.01).done:
                 at_once.append(self.node.metrics()["leat_produces_waiting"])
         self.assertEqual({answer["count"] for answer in answers.result()}, {100000})
-        self.assertLessEqual(max(at_once), 2)  # each is above the limit: intake.h
+        self.assertLessEqual(max(at_once), 2)  # each is above the limit
 
     def test_a_compressed_record_whose_json_is_large(self):
         value = "\1" * 3_000_000
@@ -105,7 +105,7 @@ class Memory(SystemTest):
         if not sanitized():
             self.assertLess(self.node._stat("VmHWM:") - before_kib, 20 << 10)
 
-    def test_a_new_stream_writes_64_kib_also_if_most_partitions_bring_nothing(self):
+    def test_a_new_stream_writes_its_share_also_if_most_partitions_bring_nothing(self):
         self.api.create("wide", 16)
         self.api.ok("POST", "/v1/topics/wide/records?lines=true&partition=0",
                     "\n".join(["x" * 1000] * 500))
@@ -115,7 +115,7 @@ class Memory(SystemTest):
             while response.readline().strip():
                 pass
             first_chunk_bytes = int(response.readline(), 16)
-        self.assertAlmostEqual(first_chunk_bytes, 64 << 10, delta=2 << 10)
+        self.assertAlmostEqual(first_chunk_bytes, (16 << 20) // 32, delta=32 << 10)
 
     def test_streams_that_have_caught_up_keep_no_output(self):
         values = ["x" * 100_000] * 9

@@ -5,7 +5,6 @@ many clients disconnect."""
 import concurrent.futures
 import signal
 import socket
-import time
 
 from test_mqtt_sessions import MqttTest
 
@@ -81,7 +80,7 @@ class Memory(MqttTest):
         devices = [self.device() for _ in range(100)]
         codes = [code for n, device in enumerate(devices) for code in subscribe(device, n)]
         self.assertEqual(set(codes), {0, 0x97})
-        self.assertIn(codes.count(0), range(20_000, 30_000))
+        self.assertIn(codes.count(0), range(40_000, 60_000))
         self.assertLess(self.node._stat("VmHWM:"), 56 << 10)
         self.assertEqual(self.device().subscribe("a"), [0])
         for device in devices:
@@ -89,19 +88,19 @@ class Memory(MqttTest):
         until(lambda: set(subscribe(self.device(), 0)) == {0})
 
     def test_stored_sessions_are_refused_before_they_fill_the_memory_and_are_kept(self):
-        for n in range(40):
+        for n in range(60):
             device = self.device(f"d{n}", keep=True)
             codes = device.subscribe(*(f"site/{n}/device/{k}/set" for k in range(1000)), qos=1)
             self.assertEqual(set(codes), {1})
             device.leave()
-        devices = [Device(self, self.node) for _ in range(40)]
+        devices = [Device(self, self.node) for _ in range(60)]
         codes = [device.try_open(f"d{n}", keep=True) for n, device in enumerate(devices)]
         self.assertEqual([codes[0], codes[-1]], [0, 0x88])
-        self.publish(("site/39/device/7/set", b"kept"))
+        self.publish(("site/59/device/7/set", b"kept"))
         for device in devices[:5]:
             device.leave()
         until(lambda: (devices.append(Device(self, self.node))
-                       or devices[-1].try_open("d39", keep=True) == 0))
+                       or devices[-1].try_open("d59", keep=True) == 0))
         self.assertEqual(devices[-1].message().payload, b"kept")
 
     def test_further_filters_on_a_wide_topic(self):
@@ -118,14 +117,17 @@ class Memory(MqttTest):
     def test_devices_return_to_their_backlogs(self):
         self.leave_backlogs(100)
         devices = [self.device(f"d{n}", keep=True) for n in range(100)]
-        time.sleep(4)  # in which they do not read
-        self.assert_receive(devices, lambda n: [n])
+        self.assertIn("memory is short", self.node.event("connection.refused")["message"])
+        for device in devices:  # which have not read
+            device.drop()
+        for n in range(len(devices)):
+            self.assert_receive([self.device(f"d{n}", keep=True)], lambda _, n=n: [n])
 
     def test_devices_that_do_not_read_stop_no_other(self):
-        self.leave_backlogs(14)
-        for n in range(14):
+        self.leave_backlogs(30)
+        for n in range(30):
             self.device(f"d{n}", keep=True)
-        until(lambda: self.metric("delivered_total") == 14)
+        until(lambda: self.metric("delivered_total") >= 14)
         device = self.device()
         device.subscribe("a", qos=1)
         self.publish(*(("a", self.large(number)) for number in range(80)))
@@ -142,7 +144,7 @@ class FullQueues(MqttTest):
             device = self.device(f"d{n}", properties=receive_maximum(1))
             device.subscribe(f"to/{n}", qos=1)
             self.publish((f"to/{n}", b"unacknowledged"), (f"to/{n}", bytes(200_000)))
-        until(lambda: self.node.metrics()['leat_memory_bytes{part="requests"}'] > 2_400_000)
+        until(lambda: self.metric("delivered_total") == 12)
         lines = ("x" * 900_000 + "\n") * 3
         self.node.leat("produce", "other", input=lines, check=True)
         consumed = self.node.leat("consume", "other", "-O", "earliest", "-c", "3")

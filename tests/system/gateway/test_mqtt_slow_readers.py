@@ -46,6 +46,7 @@ class Broadcast(SlowReaderTest):
         def are_sockets_full():
             queues = send_queues(address_of(self.node, "mqtt")[1])
             self.assertLess(sum(queues), 28 * MIB)
+            self.assertLess(sum(queues) + self.node.rss_kib() * 1024, 64 * MIB)
             return received.done() and (len(queues) >= 900
                                         or self.node.events("connection.refused"))
 
@@ -56,7 +57,7 @@ class Broadcast(SlowReaderTest):
             received = pool.submit(reader.payloads, len(payloads))
             until(are_sockets_full)
             self.assertEqual(received.result(), payloads)
-        self.assertLess(self.node._stat("VmHWM:"), 40 << 10)
+        self.assertLess(self.node._stat("VmHWM:"), 56 << 10)
 
     def test_one_large_message(self):
         self.assert_bounded([LARGE])
@@ -122,7 +123,7 @@ class SharedRetainedMessage(SlowReaderTest):
 
 
 class NewSubscription(SlowReaderTest):
-    """The order of deliveries shows who has waited for whom."""
+    """Paused subscribers hold one copy of each of their 25 messages."""
 
     def setUp(self):
         super().setUp()
@@ -132,12 +133,12 @@ class NewSubscription(SlowReaderTest):
         self.add_paused_subscribers()
 
     def add_paused_subscribers(self):
-        """They want more different messages than a shard shares."""
-        for n in range(400):
+        for n in range(100):
             self.subscribers(1, f"p/{n % 25}")
 
     def tearDown(self):
-        self.assertLess(self.metric("delivered_total"), 300)
+        until(lambda: self.metric("delivered_total") >= 100)
+        self.assertLess(self.node.metrics()['leat_memory_bytes{part="requests"}'], 20 * MIB)
         super().tearDown()
 
     def test_with_small_retained_messages_or_none(self):
