@@ -24,6 +24,7 @@ struct memory_view {
     size_t persistent, item_max, free;
     size_t usable;  /* `free` without what the first items of empty lanes wait for */
     size_t allowed; /* by memory.requests */
+    int64_t drift[MEMORY_CLASSES]; /* of the holds of its shard since then */
 };
 
 struct memory_shard {
@@ -32,7 +33,7 @@ struct memory_shard {
     struct memory_waits decided;                       /* under the lock */
     size_t wait_count;
     struct memory_view view; /* renewed after POLL_MS, or a drift by one credit */
-    int64_t view_ms, drift;
+    int64_t view_ms;
     bool has_freed, is_stopped;
     void (*wake)(void *ctx);
     void *ctx;
@@ -304,7 +305,7 @@ static void memory_book(struct memory_shard *s, struct memory_hold *h, size_t le
         atomic_store_explicit(to, *to + bytes, memory_order_release);
     atomic_store_explicit(from, *from - h->bytes + (to == from ? bytes : 0),
                           memory_order_release);
-    s->drift += (int64_t)bytes - (int64_t)h->bytes;
+    s->view.drift[h->kind] += (int64_t)bytes - (int64_t)h->bytes;
     s->has_freed |= bytes < h->bytes;
     h->bytes = bytes;
     h->lane = lane;
@@ -317,10 +318,8 @@ void memory_hold_set(struct memory_shard *s, struct memory_hold *h, size_t bytes
         return;
     }
     memory_book(s, h, 0, bytes);
-    if ((size_t)llabs(s->drift) > s->account->credit) {
+    if ((size_t)llabs(s->view.drift[h->kind]) > s->account->credit)
         s->view = memory_view_of(s->account);
-        s->drift = 0;
-    }
 }
 
 /* ---- grants ---- */
@@ -376,7 +375,6 @@ bool memory_reserve_now(struct memory_shard *s, struct memory_wait *w)
     }
     a->lock(true);
     s->view = memory_view_locked(a);
-    s->drift = 0;
     w->bytes = memory_grant_bytes(&s->view, w);
     fits = memory_fits(a, &s->view, w);
     if (fits)
@@ -475,7 +473,6 @@ void memory_run(struct memory_shard *s, int64_t now_ms)
         return;
     s->view_ms = now_ms;
     s->has_freed = false;
-    s->drift = 0;
     a->lock(true);
     do {
         s->view = memory_view_locked(a);
