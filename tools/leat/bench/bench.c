@@ -324,6 +324,19 @@ static leat_offset *all_partitions(struct bench *b, int64_t where, leat_reply **
     return rows;
 }
 
+/* A record that is sent before the end has been looked up would never be read. */
+static void bench_await_positions(struct bench *b, leat_consumer *consumer,
+                                  leat_offset *rows, size_t count)
+{
+    const uint64_t end_us = now_us() + (uint64_t)session_timeout_ms(b->i->session) * 1000;
+
+    for (size_t n = 0; n < count; n++)
+        while (leat_consumer_position(consumer, b->topic, rows[n].partition,
+                                      &rows[n].offset) == LEAT_E_AGAIN &&
+               now_us() < end_us && !session_interrupted())
+            leat_client_wait(b->client, 1);
+}
+
 leat_consumer *bench_consumer(struct bench *b, int64_t where)
 {
     leat_reply *reply = NULL;
@@ -340,6 +353,8 @@ leat_consumer *bench_consumer(struct bench *b, int64_t where)
             fail_error(b->i->output, &error);
             leat_consumer_close(consumer, 1000);
             consumer = NULL;
+        } else if (where == LEAT_OFFSET_LATEST) {
+            bench_await_positions(b, consumer, rows, count);
         }
     }
     free(rows);

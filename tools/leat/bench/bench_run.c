@@ -41,7 +41,7 @@ static bool keeps_on(const struct bench *b, uint64_t sent, uint64_t started)
         return false;
     if (b->records > 0)
         return sent < (uint64_t)b->records;
-    return now_us() - started < (uint64_t)b->duration_ms * 1000;
+    return sent == 0 || now_us() - started < (uint64_t)b->duration_ms * 1000;
 }
 
 /* As many as the buffer takes, acknowledgements as they come. */
@@ -358,7 +358,7 @@ static int bench_measure_e2e(struct invocation *i)
     session_on_interrupt(NULL);
     code = open_e2e(e, i);
     if (code == EXIT_DONE) {
-        receive(e, 200); /* the consumer has found its place */
+        receive(e, 200); /* for its first fetch */
         bench_start(&e->bench);
         started = now_us();
         code = exchange(e);
