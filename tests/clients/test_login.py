@@ -8,12 +8,21 @@ import json
 import pathlib
 import subprocess
 import sys
+import time
 import unittest
 
 HERE = pathlib.Path(__file__).resolve().parent
 sys.path.insert(0, str(HERE.parent / "system"))
-from leat_login import MECHANISMS, Issuer, java, kafka_python, librdkafka, secured
-from leat_system import Broker, SystemTest, clean_environment
+from leat_login import (
+    MECHANISMS,
+    Issuer,
+    java,
+    kafka_python,
+    librdkafka,
+    secured,
+    with_short_logins,
+)
+from leat_system import Broker, SystemTest, clean_environment, until
 from programs import CLIENTS, Missing
 
 LONG = 90  # seconds
@@ -64,26 +73,41 @@ class Login(SystemTest):
         self.assertEqual({line["user"] for line in refused[:2]}, {"alice"})
         self.assertEqual({line["mechanism"] for line in refused}, set(MECHANISMS))
 
-    def stays(self, broker: Broker, *command: str) -> str:
-        """What a client says that outlives its logins; it keeps its connections."""
-        before = broker.metrics()
-        said = self.said(*command)
-        after = broker.metrics()
-        new = {name: after[name] - before[name]
-               for name in ("leat_logins_total", "leat_connections_accepted_total")}
-        self.assertGreaterEqual(new["leat_logins_total"],
-                                new["leat_connections_accepted_total"] + 2, said)
-        self.assertEqual(after["leat_logins_refused_total"], before["leat_logins_refused_total"])
+    def stays(self, broker: Broker, scale: int, *command: str) -> str:
+        """Gives a producer lines until it has logged in three more times on its connections.
+        Returns what it has printed."""
+        def new(name: str) -> float:
+            return broker.metrics()[f"leat_{name}_total"] - before[f"leat_{name}_total"]
+
+        def write() -> bool:
+            nonlocal lines
+            lines += 1
+            print("x", file=client.stdin, flush=True)
+            self.assertEqual(new("logins_refused"), 0)
+            return new("logins") >= new("connections_accepted") + 3
+
+        before, lines = broker.metrics(), 0
+        client = self.enterContext(subprocess.Popen(
+            command, text=True, stdin=subprocess.PIPE, stdout=subprocess.PIPE,
+            stderr=subprocess.STDOUT, env=clean_environment()))
+        self.addCleanup(client.kill)
+        until(write, LONG * scale, "three more logins")
+        said = client.communicate(timeout=LONG)[0]
+        self.assertEqual((client.returncode, new("produced_records"), new("logins_refused")),
+                         (0, lines, 0), said)
         return said
 
-    def test_librdkafka_logs_in_again(self) -> None:
+    @with_short_logins
+    def test_librdkafka_logs_in_again(self, scale: int) -> None:
         run = [*program("confluent-kafka"), str(HERE / "login_stays.py")]
-        broker = self.start("--connections.max.reauth.ms", "2500")
+        broker = self.start("--connections.max.reauth.ms", str(2500 * scale))
         told = librdkafka(broker.address, MECHANISMS[0], "alice", "pencil")
-        self.assertEqual("180\n", self.stays(broker, *run, json.dumps(told), "[]"))
+        self.assertEqual("\n", self.stays(broker, scale, *run, json.dumps(told), "[]"))
         told = librdkafka(broker.address, "OAUTHBEARER", "", "")
-        tokens = [self.issuer.token("carol", 5 + 2 * n) for n in range(20)]
-        self.assertEqual("180\n", self.stays(broker, *run, json.dumps(told), json.dumps(tokens)))
+        tokens = [(self.issuer.token("carol", (n + 3) * scale), time.time() + n * scale)
+                  for n in (*range(2, 40, 2), 3600)]
+        self.assertEqual("\n",
+                         self.stays(broker, scale, *run, json.dumps(told), json.dumps(tokens)))
 
     def test_users_by_kafkas_tool(self) -> None:
         """As Kafka's documentation makes one, for both hashes at once."""
@@ -109,17 +133,15 @@ class Login(SystemTest):
         tool("--entity-name", "bob", "--alter", "--delete-config", "SCRAM-SHA-512")
         self.assertIn(WRONG, tool("--describe"))
 
-    def test_java_logs_in_again(self) -> None:
-        """Its 15 seconds include its start, which takes several on a busy machine."""
+    @with_short_logins
+    def test_java_logs_in_again(self, scale: int) -> None:
         run = program("java-4")
-        broker = self.start("--connections.max.reauth.ms", "2500")
+        broker = self.start("--connections.max.reauth.ms", str(2500 * scale))
         settings = pathlib.Path(self.directory) / "client.properties"
         told = java(broker.address, MECHANISMS[0], "alice", "pencil")
         settings.write_text("".join(f"{key}={value}\n" for key, value in told.items()))
-        said = self.stays(broker, *run, "org.apache.kafka.tools.VerifiableProducer", "--topic", "t",
-                          "--bootstrap-server", broker.address, "--command-config", str(settings),
-                          "--max-messages", "300", "--throughput", "20")
-        self.assertIn('"acked":300', said.replace(" ", ""))
+        self.stays(broker, scale, *run, "org.apache.kafka.tools.ConsoleProducer", "--topic", "t",
+                   "--bootstrap-server", broker.address, "--command-config", str(settings))
 
     def test_kafka_python(self) -> None:
         """It sends the messages of a login bare, so no answer says why it was refused."""

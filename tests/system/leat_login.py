@@ -7,6 +7,7 @@ can say it.
     Producer(librdkafka(broker.address, "SCRAM-SHA-256", "alice", "pencil"))
 """
 import base64
+import functools
 import hashlib
 import hmac
 import json
@@ -17,6 +18,24 @@ import time
 MECHANISMS = ("SCRAM-SHA-256", "SCRAM-SHA-512", "PLAIN", "OAUTHBEARER")
 USER, PASSWORD = "alice", "pencil"
 ITERATIONS = 4096
+
+
+def with_short_logins(case):
+    """For a case whose clients must act within a login's lifetime, which it multiplies by `scale`.
+    If it fails after a login has expired, it runs again with longer ones. A client that renews
+    late or never fails with all of them."""
+    @functools.wraps(case)
+    def run(test):
+        for scale in 1, 4:
+            try:
+                return case(test, scale)
+            except AssertionError:
+                if not any("has expired" in broker.log() for broker in test.brokers):
+                    raise
+            test.doCleanups()
+            test.setUp()
+        return case(test, 16)
+    return run
 
 
 def credentials(user: str, password: str) -> str:

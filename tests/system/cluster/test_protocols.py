@@ -116,6 +116,7 @@ class Protocols(SystemTest):
                 self.cluster.ask("produce", "t", "-p", "0", input="x\n")
                 cursor = page.result()["cursor"]
         # Abandoned fetches would stay for 30 s, the longest wait_ms. Replicas' fetches wait, too.
+        # A fetch outlasts its poll by about the poll's duration, so slower polls leave fewer.
         until(lambda: waiting() < before + 30, 20)
 
     def test_a_restarted_broker_offers_transactions_without_a_quorum(self):

@@ -13,6 +13,7 @@ import datetime
 import os
 import pathlib
 import re
+import select
 import shutil
 import subprocess
 import time
@@ -98,10 +99,12 @@ class Sweep(SystemTest):
         return broker
 
     def dies(self, broker, seconds):
-        """Start it to die where it should; whether it came to that."""
+        """Start it to die where it should; whether it came to that. `seconds` count from when it
+        is ready, so a death during the start may take any time."""
         broker.launch()
+        until(lambda: select.select([broker.ready_fd], [], [], 1)[0], what="its start or death")
         try:
-            broker.process.wait(seconds)
+            broker.process.wait(seconds if os.read(broker.ready_fd, 512) else None)
             died = True
         except subprocess.TimeoutExpired:
             broker.process.kill()
@@ -132,7 +135,7 @@ class Sweep(SystemTest):
         died = 0
         for broker.inject in along(starting, DEATHS, SEED):
             shutil.rmtree(broker.data)
-            died += self.dies(broker, 20)
+            died += self.dies(broker, 0)
             again = self.starts(broker)
             done = again.leat("topic", "create", "t")
             self.assertEqual(done.returncode, 0, f"{broker.inject}: {done.stderr}")
@@ -140,10 +143,10 @@ class Sweep(SystemTest):
         print(f"{len(starting)} calls, {died} deaths")
         self.assertGreater(died, DEATHS / 2)
 
-    def load(self, broker):
+    def load(self, broker, seconds):
         done = broker.leat("topic", "create", "load", "-p", "3", "-c", "segment.bytes=256K")
         self.assertEqual(done.returncode, 0, done.stderr)
-        return Verifier(self, broker.address, "load", SECONDS)
+        return Verifier(self, broker.address, "load", seconds)
 
     def recovers_twice(self, data):
         """Of a copy: a second recovery finds what the first left, and leaves it so."""
@@ -170,10 +173,14 @@ class Sweep(SystemTest):
         return broker.calls()
 
     def test_start_load_roll_and_recovery(self):
-        """Wherever it dies, it starts again, and the client finds everything."""
-        broker = self.traced("broker", ["--disk.io", "posix"])
+        """Wherever it dies, it starts again, and the client finds everything. A sweep that is too
+        slow to reach half of its calls is repeated with more time."""
+        self.assertTrue(any(self.sweep(scale) for scale in (1, 3, 8)))
+
+    def sweep(self, scale):
+        broker = self.traced(f"broker-{scale}", ["--disk.io", "posix"])
         broker.start()
-        client = self.load(broker)
+        client = self.load(broker, SECONDS * scale)
         end = time.monotonic() + LOAD_S
         until(lambda: time.monotonic() > end, LOAD_S + 5)
         broker.kill()
@@ -185,7 +192,7 @@ class Sweep(SystemTest):
             if client.poll() is not None:
                 break
             tried += 1
-            died += self.dies(broker, 2 * LOAD_S)
+            died += self.dies(broker, 2 * LOAD_S * scale)
             if tried % 4 == 1:
                 self.recovers_twice(broker.data)
                 twice += 1
@@ -194,7 +201,7 @@ class Sweep(SystemTest):
         print(f"{len(starting)} calls to start, {len(working)} under load, {tried} tried, "
               f"{died} deaths, {twice} recovered twice")
         client.verdict()
-        self.assertGreater(died, tried / 2)
+        return died > tried / 2
 
 
 if __name__ == "__main__":

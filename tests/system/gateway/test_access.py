@@ -12,7 +12,7 @@ import struct
 from leat_certificates import Authority
 from leat_cluster import ClusterTest
 from leat_gateway import MQTT, PINGRESP, Api, Mqtt, packet
-from leat_login import PASSWORD, USER, Issuer, login, secured
+from leat_login import PASSWORD, USER, Issuer, login, secured, with_short_logins
 from leat_system import main, until
 
 RECORDS = "/v1/topics/t/records"
@@ -133,7 +133,8 @@ class Logins(AccessTest):
         self.assertEqual(Api(self, self.node, alice).values("t"), ["a", "c"])
         self.assertEqual(api.ok("GET", "/healthz"), b"ok\n")
 
-    def test_access_ends_with_the_password_the_user_or_the_token(self):
+    @with_short_logins
+    def test_access_ends_with_the_password_the_user_or_the_token(self, scale):
         api = Api(self, self.start_with_logins(), basic("bob", "secret"))
         api.ok("GET", "/topics")
         self.admin("user", "password", "bob", input="newer\n")
@@ -144,7 +145,7 @@ class Logins(AccessTest):
         self.assertEqual(device.receive(), (None, b""))
         with contextlib.suppress(http.client.IncompleteRead):
             self.assertIsNone(events.next())
-        short = {"Authorization": f"Bearer {self.issuer.token('eve', seconds=4)}"}
+        short = {"Authorization": f"Bearer {self.issuer.token('eve', seconds=4 * scale)}"}
         self.assertIsNone(Api(self, self.node, short).follow("t").next())
         self.assertEqual(Api(self, self.node, basic(USER, PASSWORD)).ok("GET", "/topics"), ["t"])
 

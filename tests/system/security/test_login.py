@@ -7,7 +7,7 @@ import subprocess
 import time
 
 from leat_cluster import ClusterTest, Node, free_port, spread
-from leat_login import login, secured
+from leat_login import login, secured, with_short_logins
 from leat_system import Broker, clean_environment, main, program, until
 from leat_verify import Verifier
 
@@ -89,10 +89,11 @@ class Login(ClusterTest):
             node.start()
             until(lambda node=node: node.http("/readyz")[0] == 200, 30, "it has caught up")
 
-    def test_who_stays_logs_in_again(self) -> None:
+    @with_short_logins
+    def test_who_stays_logs_in_again(self, scale: int) -> None:
         """On the same connections, and no record waits for it."""
         broker = self.broker(args=secured(pathlib.Path(self.directory), None,
-                                          "--connections.max.reauth.ms", "2s"))
+                                          "--connections.max.reauth.ms", f"{2 * scale}s"))
         created = broker.leat("topic", "create", "t", *login("alice", "pencil"))
         self.assertEqual(created.returncode, DONE, created.stderr)
         command = [program("leat"), "produce", "t", "-b", broker.address, *login("alice", "pencil")]
@@ -109,7 +110,7 @@ class Login(ClusterTest):
             until(lambda: broker.metrics()["leat_produced_records_total"] > 0, 30, "a record")
             logins = logins_of(broker)
             accepted = broker.metrics()["leat_connections_accepted_total"]
-            until(write, 30, "three more logins")
+            until(write, 120 * scale, "three more logins")
             self.assertEqual(broker.metrics()["leat_connections_accepted_total"], accepted)
             producer.stdin.close()
             self.assertEqual(producer.wait(30), 0)

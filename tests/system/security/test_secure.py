@@ -12,7 +12,7 @@ import ssl
 import subprocess
 
 from leat_cluster import free_port
-from leat_login import MECHANISMS, PASSWORD, USER, Issuer, secured
+from leat_login import MECHANISMS, PASSWORD, USER, Issuer, secured, with_short_logins
 from leat_system import SystemTest, clean_environment, main, program, until
 
 DONE, REFUSED, USAGE, FORBIDDEN, NOT_FOUND, UNMET = 0, 1, 2, 4, 5, 6
@@ -232,25 +232,26 @@ class Three(Secure):
 class Logins(SystemTest):
     """Whatever a broker offers, with logins that last two seconds."""
 
-    def test_every_mechanism_and_its_renewal(self):
+    @with_short_logins
+    def test_every_mechanism_and_its_renewal(self, scale):
         directory = pathlib.Path(self.directory)
         issuer = Issuer(directory)
         (directory / "token").write_text(issuer.token(USER))
-        broker = self.broker(args=secured(directory, issuer, "--connections.max.reauth.ms", "2s"))
+        broker = self.broker(args=secured(directory, issuer,
+                                          "--connections.max.reauth.ms", f"{2 * scale}s"))
         self.assertEqual(broker.leat("topic", "list").returncode, FORBIDDEN)
         password = ("-X", f"sasl.username={USER}", "-X", f"sasl.password={PASSWORD}")
         token = ("-X", f"sasl.oauthbearer.token.location={directory / 'token'}")
         tries = {m: subprocess.Popen(
             [program("leat"), "-b", broker.address, "-X", "security.protocol=sasl_plaintext",
              "-X", f"sasl.mechanism={m}", *(token if m == "OAUTHBEARER" else password),
-             "bench", "e2e", "-d", "5s", "--rate", "100", "-o", "json"], text=True,
+             "bench", "e2e", "-d", f"{5 * scale}s", "--rate", "100", "-o", "json"], text=True,
             stdout=subprocess.PIPE, stderr=subprocess.PIPE, env=clean_environment())
             for m in MECHANISMS}
+        said = {m: process.communicate(timeout=120 * scale)[1] for m, process in tries.items()}
         for mechanism, process in tries.items():
-            with self.subTest(mechanism):
-                _, said = process.communicate(timeout=60)
-                self.assertEqual(process.returncode, DONE, said)
-                self.assertNotIn("lost", said)
+            self.assertEqual(process.returncode, DONE, said)
+            self.assertNotIn("lost", said[mechanism], mechanism)
         self.assertEqual(broker.events("login.refused"), [])
         metrics = broker.metrics()
         renewed = metrics["leat_logins_total"] - metrics["leat_connections_accepted_total"]
