@@ -136,6 +136,7 @@ LANES = {
         Job("asan-system", long_asan("system/* odd/*")),
         Job("release", long_release("test_release.py"), minutes=20),
         Job("debian-packages", long_release("test_debian.py")),
+        Job("ordinary", long_release("test_ordinary.py"), width=1),
         Job("overload", long_release("test_overload.py"), width=1),
         Job("all-overload", extra_release("test_overload.py"), width=1, minutes=46),
     ],

@@ -71,6 +71,15 @@ if not sanitized
     suite: 'long',
     timeout: 900,
   )
+  test(
+    'tests/clients/test_ordinary.py',
+    python,
+    args: files('test_ordinary.py'),
+    env: system_env,
+    depends: [leatd, leat_tool],
+    suite: 'long',
+    timeout: 0,
+  )
   foreach name : ['test_from_kafka_and_back', 'test_standby_site']
     test(
       'tests/clients/test_migration.py',
