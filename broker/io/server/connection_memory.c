@@ -98,10 +98,14 @@ bool connection_exceeds_share(const struct connection *c)
 
 bool connection_admits_output(struct connection *c)
 {
-    if (c->out.bytes < SOCKET_SHARE_MIN)
+    const struct connections *s = c->set;
+
+    if (c->out.bytes < SOCKET_SHARE_MIN ||
+        (c->stall_ms == 0 && c->out.bytes < socket_budget_share(s)))
         return true;
     connection_account(c);
-    return c->stall_ms == 0 && c->out.bytes < memory_share(c->set->memory, MEMORY_OUTPUT);
+    return memory_held(s->memory, MEMORY_OUTPUT) <=
+           memory_account_plan(s->account)->cache;
 }
 
 /* ---- input ---- */

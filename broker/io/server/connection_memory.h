@@ -36,7 +36,9 @@ void connection_return_output(struct call *call, bool is_waiting);
 
 /* It holds more than is left for others, so it gets no further request. */
 bool connection_exceeds_share(const struct connection *c);
-/* Whether a message that no request has reserved may be added to its output. */
+/* Whether a message that no request has reserved may be added to its output. A broadcast
+ * is copied for each connection, so beyond the plan's `cache` each gets only an equal
+ * share. */
 bool connection_admits_output(struct connection *c);
 
 /* Charges what is only measured. At the start of each turn, and inside a long one. */

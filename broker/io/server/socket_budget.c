@@ -20,8 +20,7 @@ enum {
     SOCKET_SMALL = 16 * 1024,
 };
 
-/* The output that may wait in a throttled socket. */
-static size_t socket_budget_share(const struct connections *s)
+size_t socket_budget_share(const struct connections *s)
 {
     return amount_max(memory_account_plan(s->account)->limit / 16 /
                           amount_max(atomic_load(s->o.total), 1),

@@ -10,6 +10,10 @@
 
 enum { SOCKET_SHARE_MIN = 4096 };
 
+/* The output that may wait for one connection if all have as much: together a 16th of
+ * memory.limit, but at least SOCKET_SHARE_MIN each. */
+size_t socket_budget_share(const struct connections *s);
+
 /* By how much the shard's output in sockets exceeds its part: half of what is free.
  */
 size_t socket_budget_excess(const struct connections *s);

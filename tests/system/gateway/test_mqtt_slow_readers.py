@@ -57,7 +57,7 @@ class Broadcast(SlowReaderTest):
             received = pool.submit(reader.payloads, len(payloads))
             until(are_sockets_full)
             self.assertEqual(received.result(), payloads)
-        self.assertLess(self.node._stat("VmHWM:"), 56 << 10)
+        self.assertLess(self.node._stat("VmHWM:"), 40 << 10)
 
     def test_one_large_message(self):
         self.assert_bounded([LARGE])
@@ -133,7 +133,7 @@ class NewSubscription(SlowReaderTest):
         self.add_paused_subscribers()
 
     def add_paused_subscribers(self):
-        for n in range(100):
+        for n in range(400):
             self.subscribers(1, f"p/{n % 25}")
 
     def tearDown(self):

@@ -374,18 +374,20 @@ END_TEST
 
 START_TEST(unreserved_output_stays_within_the_share)
 {
-    static const uint8_t share[SOCKET_SHARE_MIN];
-    struct scene *t = scene_start("1MiB", "64MiB");
+    static const uint8_t share[32768];
+    struct scene *t = scene_start_limited("1MiB", "64MiB", 128 << 20, 1);
     struct connection *c = greet(t);
     struct memory_hold others = {.kind = MEMORY_OUTPUT};
 
-    memory_hold_set(t->set.memory, &others, 32 << 20);
+    atomic_store(&t->total, 256);
+    memory_hold_set(t->set.memory, &others, 5 << 20);
     output_bytes(&c->out, share, sizeof share - 1);
     ck_assert(connection_admits_output(c));
     output_bytes(&c->out, share, 1);
     ck_assert(!connection_admits_output(c));
     memory_hold_set(t->set.memory, &others, 0);
     ck_assert(connection_admits_output(c));
+    atomic_store(&t->total, 1);
     scene_stop(t);
 }
 END_TEST
