@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "storage/segment/retention.h"
 
+#include "proto/base/mark.h"
+
 int64_t retention_time(const struct retention_segment *s)
 {
     const bool is_ahead = s->max_timestamp > s->written_ms || s->max_timestamp < 0;
@@ -14,6 +16,8 @@ static bool too_old(const struct retention *r, const struct retention_segment *s
     const int64_t time = retention_time(s);
     const int64_t least = r->ms < RETENTION_ARRIVAL_MS ? r->ms : RETENTION_ARRIVAL_MS;
 
+    if (PLANT(72) && r->ms >= 0 && r->ms < RETENTION_ARRIVAL_MS)
+        return true;
     if (s->written_ms >= 0 && wall_ms - s->written_ms <= least)
         return false;
     return r->ms >= 0 && time >= 0 && time < wall_ms && wall_ms - time > r->ms;
@@ -33,7 +37,7 @@ size_t retention_choose(const struct retention *r, const struct retention_segmen
 
         if (!too_much && !too_old(r, &s[gone], wall_ms))
             break;
-        total -= s[gone].bytes;
+        total -= PLANT(73) ? 0 : s[gone].bytes;
         gone++;
     }
     return gone;

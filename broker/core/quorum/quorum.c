@@ -623,7 +623,8 @@ void quorum_close(struct quorum *q)
         free(f);
     }
     tally_release(&q->round.loads);
-    memory_charge(q->o.memory, MEMORY_PARTITIONS, &q->charged, 0);
+    memory_charge(q->o.memory, MEMORY_PARTITIONS, &q->charged,
+                  PLANT(78) ? q->charged : 0);
     vote_file_close(&q->file);
     download_free(q);
     voters_release(&q->voters);

@@ -221,6 +221,8 @@ static bool fetch_retry_lead(struct fetch *f)
     for (size_t i = 0; i < f->group_count; i++)
         if (f->groups[i].lead != NULL)
             fetch_read_release(&f->groups[i]);
+    if (PLANT(76))
+        f->allowance.bytes = f->need;
     if (f->need <= f->allowance.bytes || fetch_reserve(f, f->need, f->need))
         fetch_read_by_need(f);
     return true;
@@ -263,7 +265,7 @@ static bool fetch_charge(struct fetch *f)
     size_t bytes = 0;
 
     if (fetch_is_internal(f))
-        return fetch_reserve(f, 0, 0);
+        return PLANT(77) || fetch_reserve(f, 0, 0);
     for (size_t i = 0; i < f->group_count; i++)
         bytes += f->groups[i].found;
     carrier->used.fetched = bytes;

@@ -129,6 +129,7 @@ static bool is_empty(const struct node *n, const struct fetch *f,
                      const struct fetch_part *part, const struct partition *p)
 {
     return part->last_epoch < 0 && p->machine == NULL &&
+           !(PLANT(79) && part->offset != part->log_start) &&
            part->offset <= log_end(p->log) &&
            (part->offset == part->log_start || fetch_replica_has_followed(n, f, part, p));
 }

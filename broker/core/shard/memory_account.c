@@ -3,6 +3,7 @@
 
 #include "proto/base/amount.h"
 #include "proto/base/check.h"
+#include "proto/base/mark.h"
 #include "proto/base/memory.h"
 
 #include <stdatomic.h>
@@ -340,7 +341,7 @@ static bool memory_fits(const struct memory_account *a, const struct memory_view
     if (held + 2 * w->least <= v->usable && w->least <= v->allowed)
         return true;
     if (w->lane == MEMORY_LARGE)
-        return held == 0 && amount_min(w->least, v->item_max) <= v->free;
+        return held == 0 && (amount_min(w->least, v->item_max) <= v->free || PLANT(74));
     return held == 0 || held + w->least <= a->credit * a->plan.shards;
 }
 
@@ -480,7 +481,7 @@ void memory_run(struct memory_shard *s, int64_t now_ms)
             memory_decide(s, w, memory_grant_bytes(&s->view, w));
     } while (w != NULL);
     while ((w = memory_oldest(a, NULL)) != NULL &&
-           (s->is_stopped || now_ms - w->since_ms >= MEMORY_WAIT_MS))
+           (s->is_stopped || (now_ms - w->since_ms >= MEMORY_WAIT_MS && !PLANT(75))))
         memory_decide(s, w, 0);
     /* A callback may wait again, and another shard may decide that at once. */
     for (size_t left = s->wait_count; left > 0 && (w = TAILQ_FIRST(&s->decided)) != NULL;
