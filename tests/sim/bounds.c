@@ -58,6 +58,10 @@ static void bounds_judge_memory(struct oracle *o, const struct sim_broker *b)
     if (total - m->unqueued > limit)
         oracle_violation(o, "S26", "broker %d has reserved %zu bytes of %" PRIu64,
                          b->number + 1, total - m->unqueued, limit);
+    if (m->excess_response > 0)
+        oracle_violation(o, "S27",
+                         "broker %d sends %zu bytes of records, and reserved %zu",
+                         b->number + 1, m->excess_response, m->excess_reservation);
     bounds_judge_waits(o, b, b->stopping ? 0 : MEMORY_WAIT_MS);
 }
 
@@ -82,8 +86,15 @@ void bounds_judge_rest(struct oracle *o, const struct sim_broker *b, int64_t res
 
 void bounds_judge_closed(struct oracle *o, const struct sim_broker *b)
 {
+    struct memory_account *a = b->memory->account;
+
     for (enum memory_class kind = 0; kind < MEMORY_CLASSES; kind++)
         bounds_expect_returned(o, b, kind, "after its stop");
+    for (enum memory_part part = 0; part < MEMORY_PARTS; part++)
+        if (part != MEMORY_REQUESTS && part != MEMORY_OTHER && memory_used(a, part) > 0)
+            oracle_violation(
+                o, "S28", "broker %d counts %" PRIu64 " bytes for %s after its stop",
+                b->number + 1, memory_used(a, part), memory_part_row(part)->text);
 }
 
 /* What the segments have not taken yet stays in memory as well as in the journal, so the

@@ -59,6 +59,7 @@ static struct memory_plan configure_memory(const struct swarm *s, const struct c
     plan.pool += plan.batches * plan.shards;
     if (s->small_bytes > 0) {
         plan.small = (uint64_t)s->small_bytes;
+        plan.cache = 32 * plan.small;
         plan.medium = plan.small * MEMORY_MEDIUM_BYTES / MEMORY_SMALL_BYTES;
     }
     if (s->requests_kb > 0)

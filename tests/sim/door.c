@@ -98,15 +98,12 @@ bool door_allow(struct door *d, struct allowance *a, int64_t now_ms)
     return !v->output.is_waiting;
 }
 
-/* Only records have a buffer, except in HTTP's body. Lent ones stay in their file. */
+/* Only records have a buffer, and lent ones stay in their file. An HTTP body counts as 0.
+ */
 static size_t door_response_bytes(struct request *r)
 {
-    enum { HTTP_ENVELOPE_BYTES = 4096 }; /* the cursor and notices, or an error */
     size_t bytes = 0;
 
-    if (net_protocol_of(r) == NET_HTTP)
-        return r->slice_count > 0 ? amount_minus(r->slices[1].len, HTTP_ENVELOPE_BYTES)
-                                  : 0;
     for (size_t i = 0; i < r->slice_count; i++)
         if (r->slices[i].buf != NULL && !disk_is_lent(&r->slices[i]))
             bytes += r->slices[i].len;
