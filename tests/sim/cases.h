@@ -6,7 +6,7 @@
  *     brokers=3
  *     fault 3200000000 kill 1 0 500000000
  *
- * Cases that once failed live in tests/sim/regressions and are run for ever. */
+ * Cases that once failed live in tests/sim/regressions and have a row in `plants`. */
 #pragma once
 
 #include "tests/sim/run.h"
