@@ -107,7 +107,7 @@ void oracle_check_start(struct oracle *o, struct sim_partition *p,
 
 void oracle_deletion_requested(struct oracle *o, int topic)
 {
-    o->is_deletion_requested[topic] = true;
+    o->deletion_requests[topic]++;
 }
 
 void oracle_follow_deletions(struct oracle *o, const struct image *image)
@@ -122,7 +122,7 @@ void oracle_follow_deletions(struct oracle *o, const struct image *image)
         memcpy(id.id, p->id.topic, sizeof id.id);
         if (p->topic < 0 || p->removed || image_topic_by_id(image, id) != NULL)
             continue;
-        if (!o->is_deletion_requested[p->topic])
+        if (p->id.partition == 0 && o->deletion_requests[p->topic]-- == 0)
             oracle_violation(o, "S15", "t%d is deleted without a request", p->topic);
         p->removed = o->was_deleted[p->topic] = true;
     }
@@ -131,7 +131,7 @@ void oracle_follow_deletions(struct oracle *o, const struct image *image)
 /* A client may hear of a deletion before its broker's next turn. */
 bool oracle_was_deleted(struct oracle *o, int topic)
 {
-    if (o->is_deletion_requested[topic] && oracle_image(o) != NULL)
+    if (o->deletion_requests[topic] > 0 && oracle_image(o) != NULL)
         oracle_follow_deletions(o, oracle_image(o));
     return o->was_deleted[topic];
 }

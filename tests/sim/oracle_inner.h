@@ -112,7 +112,8 @@ struct oracle {
     /* By the number in a topic's name: */
     int64_t trimmed[10][32];
     int64_t retention[10][RETENTION_KINDS]; /* 0: none */
-    bool is_deletion_requested[10], was_deleted[10];
+    int deletion_requests[10];              /* that have not deleted a topic yet */
+    bool was_deleted[10];
     int64_t deletions_applied; /* the newest metadata that was searched for them */
     struct clock_skew {
         int64_t least_ms, most_ms; /* of a wall clock against the true time, ever */
