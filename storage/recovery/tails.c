@@ -115,7 +115,7 @@ enum status store_tails(struct disk *d, struct log_tail **tails, size_t *count)
     enum status st;
 
     map_init(&known);
-    st = checkpoint_read(d, CHECKPOINT_COMMON, &known);
+    st = checkpoint_read(d, CHECKPOINT_COMMON, NULL, &known);
     for (size_t i = 0; (l = map_next(&known, &i)) != NULL;)
         add(&t, (struct log_tail){l->id, epochs_last(&l->epochs), l->state.next});
     if (st == STATUS_OK || st == STATUS_CORRUPT)

@@ -6,6 +6,7 @@
 #include "proto/base/memory.h"
 #include "storage/segment/paths.h"
 #include "storage/segment/transactions.h"
+#include "storage/store/store.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -336,7 +337,8 @@ static bool read_entry(struct reader *r, struct map *logs)
 /* One section into the draft. What a later version has added to its end is passed over.
  */
 static enum status read_section(struct reader *r, struct map *logs,
-                                struct checkpoint_log *draft, bool *open)
+                                struct checkpoint_log *draft, bool *open,
+                                const struct store_options *owner)
 {
     uint16_t number = read_u16(r), flags = read_u16(r);
     struct bytes content = read_bytes(r, read_u32(r));
@@ -348,6 +350,10 @@ static enum status read_section(struct reader *r, struct map *logs,
         return STATUS_CORRUPT;
     if (*open && (number == SECTION_LOG || number == SECTION_DELETED))
         put(logs, draft);
+    if (*open && (number == SECTION_PRODUCERS || number == SECTION_TRANSACTIONS) &&
+        owner != NULL && owner->is_foreign != NULL &&
+        owner->is_foreign(owner->ctx, &draft->id))
+        return STATUS_OK;
     switch (number) {
     case SECTION_LOG:
         *open = read_id(&in, &draft->id);
@@ -383,14 +389,15 @@ static enum status read_section(struct reader *r, struct map *logs,
     return good ? STATUS_OK : STATUS_CORRUPT;
 }
 
-static enum status read_sections(struct reader *r, struct map *logs)
+static enum status read_sections(struct reader *r, struct map *logs,
+                                 const struct store_options *owner)
 {
     struct checkpoint_log draft = {0};
     enum status st = STATUS_OK;
     bool open = false;
 
     while (st == STATUS_OK && reader_left(r) > 0)
-        st = read_section(r, logs, &draft, &open);
+        st = read_section(r, logs, &draft, &open, owner);
     if (st == STATUS_OK && open)
         put(logs, &draft);
     draft_release(&draft);
@@ -398,7 +405,8 @@ static enum status read_sections(struct reader *r, struct map *logs)
 }
 
 /* The checksum holds, so only our own writer can have erred from here on. */
-enum status checkpoint_decode(struct bytes data, struct map *logs)
+static enum status checkpoint_decode_for(struct bytes data, struct map *logs,
+                                         const struct store_options *owner)
 {
     struct reader r = reader_of(data.data, data.len);
     uint32_t magic = read_u32(&r);
@@ -408,11 +416,16 @@ enum status checkpoint_decode(struct bytes data, struct map *logs)
     if (data.len < HEADER || read_u32(&r) != checksum(data))
         return STATUS_CORRUPT;
     if (magic == MAGIC_2)
-        return read_sections(&r, logs);
+        return read_sections(&r, logs, owner);
     while (reader_left(&r) > 0)
         if (!read_entry(&r, logs))
             return STATUS_CORRUPT;
     return STATUS_OK;
+}
+
+enum status checkpoint_decode(struct bytes data, struct map *logs)
+{
+    return checkpoint_decode_for(data, logs, NULL);
 }
 
 unsigned checkpoint_format(struct bytes data)
@@ -422,7 +435,8 @@ unsigned checkpoint_format(struct bytes data)
     return read_u32(&r) == MAGIC_2 ? 2 : 1;
 }
 
-enum status checkpoint_read(struct disk *d, const char *path, struct map *logs)
+enum status checkpoint_read(struct disk *d, const char *path,
+                            const struct store_options *owner, struct map *logs)
 {
     uint8_t *data;
     size_t len;
@@ -430,7 +444,7 @@ enum status checkpoint_read(struct disk *d, const char *path, struct map *logs)
 
     if (st)
         return st == STATUS_NOT_FOUND ? STATUS_OK : st;
-    st = checkpoint_decode((struct bytes){data, len}, logs);
+    st = checkpoint_decode_for((struct bytes){data, len}, logs, owner);
     free(data);
     return st;
 }

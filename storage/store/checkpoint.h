@@ -17,6 +17,8 @@
 
 #define CHECKPOINT_COMMON "checkpoint"
 
+struct store_options;
+
 /* Where a log stands in its files. */
 struct log_state {
     int64_t first;     /* base of its oldest segment */
@@ -54,8 +56,10 @@ STATUS_MUST_CHECK enum status checkpoint_decode(struct bytes data, struct map *l
 /* In which format it is written. */
 unsigned checkpoint_format(struct bytes data);
 
-/* The same with what is in a file; a missing one says nothing. For the start. */
+/* The same with what is in a file; a missing one says nothing. For the start. Logs
+ * that are foreign to `owner`, which may be NULL, come without their producers. */
 STATUS_MUST_CHECK enum status checkpoint_read(struct disk *d, const char *path,
+                                              const struct store_options *owner,
                                               struct map *logs);
 
 /* The entry for `id`, made if there is none. */

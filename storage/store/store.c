@@ -282,7 +282,7 @@ static enum status make_dir(struct disk *d, const char *path)
 
 static enum status read_known(struct store *s)
 {
-    enum status st = checkpoint_read(s->disk, CHECKPOINT_COMMON, &s->known);
+    enum status st = checkpoint_read(s->disk, CHECKPOINT_COMMON, &s->options, &s->known);
 
     /* A damaged checkpoint costs time, not data: the files are read instead. */
     if (st == STATUS_CORRUPT) {

@@ -59,6 +59,8 @@ struct store_options {
     /* A batch with which so much of its log waits to be durable is written straight into
      * its segment (bulk.h), from format 2 on; 0: 128 KiB. */
     uint64_t bulk_bytes;
+    /* Another shard opens this log, and this store never does. May be NULL. */
+    bool (*is_foreign)(void *ctx, const struct log_id *id);
     /* `log`'s durable end moved to log_durable(log). Runs inside disk_poll, once per log
      * and group, in the order of first append. It may open, delete and append to logs. */
     void (*on_durable)(void *ctx, struct log *log);

@@ -34,6 +34,7 @@ enum status store_log_open(struct store *s, struct log_id id,
     struct log *log = map_get(&s->logs, log_id_key(&id));
     enum status st;
 
+    CHECK(s->options.is_foreign == NULL || !s->options.is_foreign(s->options.ctx, &id));
     if (log != NULL && log->is_surplus) {
         quarantine_delete_surplus(log);
     } else if (log != NULL) {

@@ -156,6 +156,8 @@ bool node_is_full(void *node);
 
 /* orphans.c: logs that a metadata snapshot has passed over; at each turn. */
 void node_remove_orphans(struct node *n);
+/* For store_options.is_foreign; `ctx` is the node. */
+bool node_log_is_foreign(void *ctx, const struct log_id *id);
 
 /* pulse.c, shard 0: does one of the others hang, or the disk? */
 void node_start_pulse(struct node *n);

@@ -131,6 +131,7 @@ static enum status open_store(struct node *n)
         .compact_bytes = (size_t)config_number(c, CONFIG_COMPACT_BYTES),
         .compact_secret = {n->o.hash_secret[0], n->o.hash_secret[1]},
         .quarantine_ms = config_number(c, CONFIG_QUARANTINE_MS),
+        .is_foreign = node_log_is_foreign,
         .on_durable = on_durable,
         .on_deletion = node_on_deletion,
         .on_compacted = on_compacted,

@@ -11,16 +11,25 @@
 #include <stdlib.h>
 #include <string.h>
 
+bool node_log_is_foreign(void *ctx, const struct log_id *id)
+{
+    const struct node *n = ctx;
+    struct uuid topic_id;
+
+    memcpy(topic_id.id, id->topic, sizeof topic_id.id);
+    return !log_id_is_internal(id) &&
+           node_shard_of(&topic_id, id->partition, n->o.shards) != n->o.shard;
+}
+
 /* DELETION_NONE: the log is needed, or it is another shard's. */
-static enum deletion_reason orphan_reason(const struct node *n, const struct log_id *id)
+static enum deletion_reason orphan_reason(struct node *n, const struct log_id *id)
 {
     const struct image_partition *p;
     const struct topic *topic;
     struct uuid topic_id;
 
     memcpy(topic_id.id, id->topic, sizeof topic_id.id);
-    if (log_id_is_internal(id) ||
-        node_shard_of(&topic_id, id->partition, n->o.shards) != n->o.shard)
+    if (log_id_is_internal(id) || node_log_is_foreign(n, id))
         return DELETION_NONE;
     topic = image_topic_by_id(n->image, topic_id);
     if (topic == NULL || id->partition >= topic->partition_count)

@@ -3,6 +3,8 @@
  * Checkpoints whose checksum is right but whose content is not, and copies that cannot
  * stand in. */
 #include "storage/store/checkpoint_copy.h"
+#include "storage/segment/producers.h"
+#include "storage/store/store.h"
 #include "tests/support/simdisk.h"
 #include "tests/support/suite.h"
 
@@ -144,12 +146,42 @@ START_TEST(the_deletion_of_an_unknown_log_changes_nothing)
 }
 END_TEST
 
+static bool is_odd_partition(void *ctx, const struct log_id *log)
+{
+    return log->partition % 2 == 1;
+}
+
+START_TEST(a_shard_loads_only_the_producers_of_its_own_logs)
+{
+    const struct store_options owner = {.is_foreign = is_odd_partition};
+    struct simdisk *sim = simdisk_new(&(struct simdisk_options){.seed = 1});
+    struct producers *producers = NULL;
+
+    producers_begin_late(&producers);
+    checkpoint_begin(&w, 2);
+    for (struct log_id log = {0}; log.partition < 3; log.partition++)
+        checkpoint_add(&w, &log, &(struct log_state){.next = 9}, &(struct epochs){0},
+                       producers);
+    checkpoint_finish(&w);
+    ck_assert(!disk_replace(simdisk_disk(sim), ".", "checkpoint", w.data, w.len));
+    ck_assert(!checkpoint_read(simdisk_disk(sim), "checkpoint", &owner, &logs));
+    for (struct log_id log = {0}; log.partition < 3; log.partition++) {
+        ck_assert_int_eq(checkpoint_get(&logs, &log)->state.next, 9);
+        ck_assert_int_eq(checkpoint_get(&logs, &log)->producers == NULL,
+                         log.partition == 1);
+    }
+    producers_free(producers);
+    simdisk_free(sim);
+}
+END_TEST
+
 void add_tests(TCase *tc)
 {
     tcase_add_checked_fixture(tc, setup, teardown);
     tcase_add_loop_test(tc, epochs_must_rise, 0, 6);
     tcase_add_loop_test(tc, an_entry_that_is_cut_short_is_damage, 1, 3);
     tcase_add_loop_test(tc, a_deletion_removes_what_was_known, 1, 3);
+    tcase_add_test(tc, a_shard_loads_only_the_producers_of_its_own_logs);
     tcase_add_test(tc, encoding_without_memory_leaves_a_failed_writer);
     tcase_add_test(tc, a_copy_that_cannot_be_read_is_not_taken_for_damaged);
     tcase_add_loop_test(tc, an_epoch_without_a_flushed_record_is_left_out, 0, 6);

@@ -99,7 +99,7 @@ START_TEST(a_checkpoint_above_1_gib_is_read)
     write_with_zeros(CHECKPOINT_COMMON, head,
                      crc32c(crc32c(0, head.data, 4), head.data + 8, head.len - 8));
     map_init(&logs);
-    ck_assert_int_eq(checkpoint_read(disk, CHECKPOINT_COMMON, &logs), STATUS_OK);
+    ck_assert_int_eq(checkpoint_read(disk, CHECKPOINT_COMMON, NULL, &logs), STATUS_OK);
     ck_assert_int_eq(checkpoint_get(&logs, &(struct log_id){0})->state.next, 5);
     checkpoint_free(&logs);
 }
