@@ -196,7 +196,7 @@ size_t memory_held(const struct memory_shard *s, enum memory_class kind)
 size_t memory_wanted(struct memory_account *a, enum memory_class kind)
 {
     const struct memory_view v = memory_view_of(a);
-    size_t sum = v.usable == 0 ? v.classes[kind] : 0;
+    size_t sum = v.usable == 0 ? a->plan.limit : 0;
 
     for (size_t lane = 0; lane < MEMORY_UNQUEUED; lane++)
         sum += a->queues[kind][lane].wanted;

@@ -146,7 +146,7 @@ static inline bool memory_is_waiting(const struct memory_wait *w)
 size_t memory_share(const struct memory_shard *s, enum memory_class kind);
 /* What is left of the account, as the shard saw it last. */
 size_t memory_free(const struct memory_shard *s);
-/* How much of this class others wait for (rule 5). */
+/* How much of this class others wait for (rule 5); all of it if nothing is left. */
 size_t memory_wanted(struct memory_account *a, enum memory_class kind);
 
 /* ---- for the event loop ---- */

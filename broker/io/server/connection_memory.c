@@ -13,6 +13,8 @@
 
 enum {
     CLIENT_BYTES = sizeof(struct connection) + BUDGET_SOCKET_BYTES,
+    /* Of the limit. Many prefixes must fit beside the largest request. */
+    PREFIX_PART = 2048,
     SURPLUS_CONNECTIONS = 128, /* of a broker; up to twice as many are kept */
 };
 
@@ -123,11 +125,16 @@ static void connection_take_input_grant(struct connection *c, struct memory_wait
     c->reserves_whole = w.bytes > 0 && w.least == c->in_whole;
 }
 
-/* After an expired wait it asks again, if its request is still below the maximum. */
+/* After an expired wait it asks again. But a large request has no guaranteed part, and
+ * may lack the memory of the others that wait, so it is closed. */
 static void connection_on_input_ready(struct memory_wait *w)
 {
     struct connection *c = container_of(w, struct input_wait, wait)->connection;
 
+    if (w->bytes == 0 && w->least > MEMORY_MEDIUM_BYTES) {
+        connection_abort(c, MEMORY_REFUSAL);
+        return;
+    }
     connection_take_input_grant(c, *w);
     if (connection_is_full(c))
         connection_return_input(c);
@@ -140,12 +147,16 @@ static void connection_on_input_ready(struct memory_wait *w)
 static void connection_ask_for_input(struct connection *c, size_t have, size_t rest)
 {
     struct connections *s = c->set;
+    const size_t prefix_max =
+        amount_min(memory_share(s->memory, MEMORY_INPUT),
+                   memory_account_plan(s->account)->limit / PREFIX_PART);
     struct memory_wait w = {.hold = &c->input,
                             .least = CONNECTION_PEEK_BYTES,
-                            .most = amount_max(rest, c->chunk_bytes),
+                            .most =
+                                amount_min(amount_max(rest, c->chunk_bytes), prefix_max),
                             .ready = connection_on_input_ready};
 
-    if (rest > 0 && have > memory_share(s->memory, MEMORY_INPUT))
+    if (rest > 0 && have >= prefix_max)
         w.least = w.most = c->in_whole;
     if (memory_reserve_now(s->memory, &w)) {
         connection_take_input_grant(c, w);
@@ -302,8 +313,7 @@ static void connections_close_stalled(struct connections *s, int64_t before_ms)
     /* After an orderly close the kernel would keep the output for minutes. */
     const struct linger reset = {.l_onoff = 1};
     size_t wanted[] = {memory_wanted(s->account, MEMORY_INPUT),
-                       memory_wanted(s->account, MEMORY_OUTPUT) +
-                           socket_budget_excess(s)};
+                       memory_wanted(s->account, MEMORY_OUTPUT)};
     struct stalled_client *stalled;
     struct connection *c;
     size_t count = 0;

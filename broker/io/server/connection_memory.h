@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * A connection in the memory account (core/shard/memory_account.h). It reserves before
- * each read, and a request that has outgrown memory_share reserves its whole size. A
- * connection that waits is paused, so its bytes stay in the kernel.
+ * each read. A request reserves its whole size only after a prefix has arrived, so a slow
+ * sender holds little. A connection that waits is paused: its bytes stay in the kernel.
  *
  * What only waits must not fill a lane, so it is MEMORY_UNQUEUED: the beginning of a
  * request, and reads that wait for records or for memory. So is all of other brokers, and

@@ -27,10 +27,11 @@ size_t socket_budget_share(const struct connections *s)
                       SOCKET_SHARE_MIN);
 }
 
-size_t socket_budget_excess(const struct connections *s)
+/* The part of the sockets' output is half of what is free. */
+static bool socket_budget_is_exceeded(const struct connections *s)
 {
-    return amount_minus(s->socket_unsent, memory_free(s->memory) / 2 /
-                                              memory_account_plan(s->account)->shards);
+    return s->socket_unsent >
+           memory_free(s->memory) / 2 / memory_account_plan(s->account)->shards;
 }
 
 /* ---- measuring ---- */
@@ -99,14 +100,14 @@ static bool socket_needs_throttle(struct connection *c)
     struct connections *s = c->set;
 
     if (c->peer >= 0 || c->socket_unsent + c->out.bytes <= SOCKET_SHARE_MIN ||
-        socket_budget_excess(s) == 0 ||
+        !socket_budget_is_exceeded(s) ||
         c->socket_unsent + c->out.bytes <= socket_budget_share(s))
         return false;
     if (c->socket_unsent > SOCKET_SMALL) {
         s->socket_unsent = amount_minus(s->socket_unsent, c->socket_unsent);
         socket_measure(c, 0);
     }
-    return socket_budget_excess(s) > 0;
+    return socket_budget_is_exceeded(s);
 }
 
 /* The socket is not writable while so many bytes wait in it. */

@@ -14,10 +14,6 @@ enum { SOCKET_SHARE_MIN = 4096 };
  * memory.limit, but at least SOCKET_SHARE_MIN each. */
 size_t socket_budget_share(const struct connections *s);
 
-/* By how much the shard's output in sockets exceeds its part: half of what is free.
- */
-size_t socket_budget_excess(const struct connections *s);
-
 /* Charges the shard's buffers, at most once in MEMORY_CHECK_MS. */
 void socket_budget_measure(struct connections *s, int64_t now_ms);
 

@@ -79,11 +79,11 @@ static struct connection *begin_produce(struct scene *t, size_t bytes, size_t se
     return c;
 }
 
-START_TEST(a_request_reserves_its_size_once_it_has_outgrown_the_share)
+START_TEST(a_request_reserves_its_size_after_a_prefix)
 {
     struct scene *t = scene_start_limited("32MiB", "256MiB", 64 << 20, 1);
 
-    begin_produce(t, 20 << 20, 100000);
+    begin_produce(t, 20 << 20, 30000);
     ck_assert_uint_lt(scene_memory(t), 1 << 20);
     begin_produce(t, 20 << 20, 3 << 20);
     ck_assert_uint_eq(scene_memory(t) >> 20, 20);
@@ -112,19 +112,36 @@ START_TEST(a_stalled_sender_is_closed_only_while_another_waits)
 }
 END_TEST
 
-START_TEST(a_sender_asks_again_after_its_wait_has_expired)
+START_TEST(an_expired_wait_closes_only_a_large_request)
 {
     struct scene *t = scene_start_limited("32MiB", "256MiB", 64 << 20, 1);
     struct memory_hold others = {0};
-    struct connection *c;
+    struct connection *medium;
 
-    ck_assert(memory_try_reserve(t->set.memory, &others, 20 << 20));
-    c = begin_produce(t, 20 << 20, 3 << 20);
+    memory_hold_set(t->set.memory, &others, 40 << 20);
+    begin_produce(t, 20 << 20, 500000);
+    medium = begin_produce(t, 1 << 20, 500000);
     scene_pass(t, MEMORY_WAIT_MS);
+    ck_assert_uint_eq(atomic_load(&t->total), 2);
     ck_assert_int_eq(memory_oldest_wait_ms(t->set.account), t->now.mono_ms);
     memory_hold_set(t->set.memory, &others, 0);
     scene_settle(t);
-    ck_assert(c->reserves_whole);
+    ck_assert(medium->reserves_whole);
+    scene_stop(t);
+}
+END_TEST
+
+START_TEST(the_prefixes_of_waiting_requests_leave_room_for_the_first)
+{
+    struct scene *t = scene_start_limited("32MiB", "256MiB", 64 << 20, 1);
+    struct connection *senders[20];
+
+    for (size_t i = 0; i < 20; i++)
+        senders[i] = begin_produce(t, 32 << 20, 900000);
+    ck_assert(senders[0]->reserves_whole);
+    connection_abort(senders[0], NULL);
+    scene_settle(t);
+    ck_assert(senders[1]->reserves_whole);
     scene_stop(t);
 }
 END_TEST
@@ -429,9 +446,10 @@ void add_tests(TCase *tc)
 {
     tcase_add_test(tc, a_client_that_reads_nothing_is_closed);
     tcase_add_test(tc, a_client_that_reads_while_the_broker_is_paused_stays);
-    tcase_add_test(tc, a_request_reserves_its_size_once_it_has_outgrown_the_share);
+    tcase_add_test(tc, a_request_reserves_its_size_after_a_prefix);
     tcase_add_loop_test(tc, a_stalled_sender_is_closed_only_while_another_waits, 0, 2);
-    tcase_add_test(tc, a_sender_asks_again_after_its_wait_has_expired);
+    tcase_add_test(tc, an_expired_wait_closes_only_a_large_request);
+    tcase_add_test(tc, the_prefixes_of_waiting_requests_leave_room_for_the_first);
     tcase_add_test(tc, only_the_longest_stalled_readers_are_closed_for_a_waiter);
     tcase_add_test(tc, a_read_that_waits_fills_no_lane);
     tcase_add_loop_test(tc, a_small_heap_is_trimmed_more_often, 0, 2);
