@@ -146,15 +146,20 @@ static void fetch_release_all(struct fetch *f)
         fetch_read_release(&f->groups[i]);
 }
 
+static void fetch_refuse(struct fetch *f, enum status status)
+{
+    fetch_release_all(f);
+    memory_hold_set(node_memory(f->node), &f->hold, 0);
+    timer_stop(f->node, &f->deadline);
+    request_refuse(f->request, status, NULL);
+}
+
 static void on_allowed(struct allowance *a)
 {
     struct fetch *f = container_of(a, struct fetch, allowance);
 
     if (f->node->stopping) {
-        fetch_release_all(f);
-        memory_hold_set(node_memory(f->node), &f->hold, 0);
-        timer_stop(f->node, &f->deadline);
-        request_refuse(f->request, STATUS_SHUTTING_DOWN, NULL);
+        fetch_refuse(f, STATUS_SHUTTING_DOWN);
         return;
     }
     for (size_t i = 0; i < f->count; i++)
@@ -168,7 +173,10 @@ static void fetch_on_memory(struct memory_wait *w)
 
     MARK("an internal fetch waits for memory");
     f->allowance.bytes = w->bytes;
-    on_allowed(&f->allowance);
+    if (w->bytes == 0 && !f->node->stopping) /* HTTP would report the end of the topic */
+        fetch_refuse(f, STATUS_REQUEST_TIMED_OUT);
+    else
+        on_allowed(&f->allowance);
 }
 
 /* The wire would not make it wait: it is this broker's own, or relayed by another. */
@@ -340,8 +348,7 @@ void fetches_stop(struct node *n)
 
     while ((f = TAILQ_FIRST(&n->records->parked)) != NULL) {
         fetch_unpark(f);
-        timer_stop(n, &f->deadline);
-        request_refuse(f->request, STATUS_SHUTTING_DOWN, NULL);
+        fetch_refuse(f, STATUS_SHUTTING_DOWN);
     }
 }
 

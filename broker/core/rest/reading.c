@@ -470,10 +470,12 @@ static void reading_on_fetched(struct gateway_call *g, struct gateway_step *s)
         !s->request.status && answer->n_topics == 1 ? answer->topics[0] : NULL;
     struct reading *r = s->ctx;
     const struct bytes payload = topic != NULL ? gateway_payload(s) : (struct bytes){0};
+    /* A larger record reserves for itself, once it is known to fit beside its batch. */
+    const size_t bytes = amount_min(payload.len, READING_BYTES);
     const bool is_taken =
         !r->is_paused && !r->is_blocked && !reading_awaits_job(r) &&
         (payload.len == 0 ||
-         reading_allow(r, payload.len, payload.len, reading_estimate(r, topic, payload)));
+         reading_allow(r, bytes, bytes, reading_estimate(r, topic, payload)));
     enum status status = s->request.status;
 
     r->fetches--;
