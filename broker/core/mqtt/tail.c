@@ -55,6 +55,11 @@ static enum status tail_take_batch(struct tail_fetch *f, int32_t partition,
                 t->verbs->record(t, partition, &it.batch, &record);
         gateway_close_batch(t->node, &it);
     }
+    if (status == STATUS_RECORD_LIST_TOO_LARGE)
+        node_log(t->node, LOG_LEVEL_WARN, "mqtt.batch_too_large",
+                 "subscribers cannot pass the batch at offset %" PRId64
+                 " of %s/%d: raise memory.limit, or trim the topic",
+                 b->header.base_offset, t->topic, partition);
     if (status == STATUS_AGAIN || status == STATUS_NO_MEMORY ||
         status == STATUS_RECORD_LIST_TOO_LARGE)
         return status == STATUS_AGAIN ? STATUS_OK : status;

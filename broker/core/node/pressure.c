@@ -163,7 +163,7 @@ static const char *const memory_remedies[MEMORY_PARTS] = {
 static void pressure_watch_memory(struct node *n)
 {
     struct memory_account *a = n->o.memory;
-    const size_t item_bytes = memory_take_refusal(a, MEMORY_REQUESTS);
+    const bool has_large_item = memory_take_refusal(a, MEMORY_REQUESTS);
     enum memory_part largest = MEMORY_CONNECTIONS;
     const char *refused = NULL;
     bool is_full;
@@ -179,14 +179,15 @@ static void pressure_watch_memory(struct node *n)
     if (is_full && refused == NULL && !inner(n)->pressure.memory_full.counts)
         refused = memory_part_row(largest)->text;
     if (!lasts_for(&inner(n)->pressure.memory_full,
-                   is_full || refused != NULL || item_bytes > 0, 1, MEMORY_CALM_SECONDS))
+                   is_full || refused != NULL || has_large_item, 1, MEMORY_CALM_SECONDS))
         problem_end(n, PROBLEM_MEMORY_FULL, "");
-    else if (item_bytes > 0)
+    else if (has_large_item)
         problem_begin(n, PROBLEM_MEMORY_FULL, "",
-                      "a request needs %zu KiB, but only %zu KiB fit beside %" PRIu64
-                      " MiB of %s: send smaller requests or batches",
-                      item_bytes >> 10, memory_item_max(a) >> 10,
-                      memory_used(a, largest) >> 20, memory_part_row(largest)->text);
+                      "a request or a stored batch is too large for a limit of %" PRIu64
+                      " MiB, of which %s take %" PRIu64
+                      ": raise it, or produce less at once",
+                      memory_account_plan(a)->limit >> 20, memory_part_row(largest)->text,
+                      memory_used(a, largest) >> 20);
     else if (refused != NULL)
         problem_begin(n, PROBLEM_MEMORY_FULL, "",
                       "new %s are refused; %s take %" PRIu64 " of %" PRIu64 " MiB: %s",
