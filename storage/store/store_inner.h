@@ -278,5 +278,6 @@ void reaper_run(struct store *s);
 bool reaper_holds(const struct store *s, const struct log_id *id);
 
 /* Above store_options.index_bytes, all indexes in memory become equally sparse; their
- * files keep every entry. `loading`: a log that is not in `logs` yet, or NULL. */
+ * files keep every entry until a truncation rewrites them. `loading`: a log that is not
+ * in `logs` yet, or NULL. */
 void store_limit_indexes(struct store *s, const struct log *loading);

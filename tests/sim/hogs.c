@@ -31,7 +31,7 @@ static size_t hog_draw_size(struct hog *h, enum memory_lane lane)
 static void hog_reserve(struct hog *h)
 {
     const enum memory_class kind =
-        (enum memory_class)prng_below(&h->random, MEMORY_CLASSES);
+        (enum memory_class)prng_below(&h->random, MEMORY_REPLICATION);
     const enum memory_lane lane =
         (enum memory_lane)prng_below(&h->random, MEMORY_UNQUEUED);
 

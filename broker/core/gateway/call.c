@@ -55,7 +55,7 @@ bool gateway_admit_item(struct node *n, size_t bytes)
     if (bytes <= memory_seen_item_max(node_memory(n)) ||
         bytes <= amount_max(plan->configured_item, plan->limit / 8) / 2 * 3)
         return true;
-    memory_note_refusal(n->o.memory, MEMORY_REQUESTS, bytes);
+    memory_note_refusal(n->o.memory, MEMORY_REQUESTS);
     return false;
 }
 

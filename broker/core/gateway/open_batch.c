@@ -50,7 +50,7 @@ enum status gateway_open_batch(struct node *n, struct iterate *it, struct bytes 
     }
     if (status != STATUS_MESSAGE_TOO_LARGE || most == DECOMPRESSED_BYTES_MAX)
         return status;
-    memory_note_refusal(n->o.memory, MEMORY_REQUESTS, 2 * most + 1);
+    memory_note_refusal(n->o.memory, MEMORY_REQUESTS);
     return STATUS_RECORD_LIST_TOO_LARGE;
 }
 

@@ -50,7 +50,7 @@ bool mqtt_state_has_room(const struct mqtt_coordinator *mc, size_t bytes, bool i
     if (bytes + memory_account_plan(a)->limit / (is_stored ? 64 : 32) <=
         memory_room(a, MEMORY_MQTT))
         return true;
-    memory_note_refusal(a, MEMORY_MQTT, bytes);
+    memory_note_refusal(a, MEMORY_MQTT);
     return false;
 }
 

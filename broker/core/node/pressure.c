@@ -169,7 +169,7 @@ static void pressure_watch_memory(struct node *n)
     bool is_full;
 
     for (enum memory_part part = 0; part < MEMORY_PARTS; part++) {
-        if (memory_take_refusal(a, part) > 0)
+        if (memory_take_refusal(a, part))
             refused = memory_part_row(part)->text;
         if (memory_remedies[part] != NULL &&
             memory_used(a, part) > memory_used(a, largest))

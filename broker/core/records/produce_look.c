@@ -68,8 +68,7 @@ static void set_verified(struct produce_part *part, enum status status)
     part->verified = status == STATUS_NO_MEMORY ? STATUS_THROTTLED : status;
     part->is_verified = true;
     if (status == STATUS_MESSAGE_TOO_LARGE)
-        memory_note_refusal(part->group->node->o.memory, MEMORY_REQUESTS,
-                            amount_max(part->batch_bytes, produce_window(part)));
+        memory_note_refusal(part->group->node->o.memory, MEMORY_REQUESTS);
 }
 
 /* A window takes no more memory than what is decompressed into it. Compaction holds

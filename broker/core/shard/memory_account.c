@@ -11,6 +11,8 @@
 
 enum { POLL_MS = 10 }; /* charges change without waking a shard */
 
+enum { CREDIT_CLASSES = MEMORY_REPLICATION };
+
 TAILQ_HEAD(memory_waits, memory_wait);
 
 struct memory_queue {
@@ -46,7 +48,8 @@ struct memory_account {
     atomic_bool is_exhausted;
     atomic_size_t wait_count;
     struct memory_queue queues[MEMORY_CLASSES][MEMORY_UNQUEUED];
-    atomic_size_t parts[MEMORY_PARTS], refusals[MEMORY_PARTS];
+    atomic_size_t parts[MEMORY_PARTS];
+    atomic_bool refusals[MEMORY_PARTS];
     memory_lock *lock; /* of the queues, and of every grant beyond a credit */
     struct memory_shard shards[];
 };
@@ -60,7 +63,7 @@ struct memory_account *memory_account_new(struct memory_plan plan, memory_lock *
     struct memory_account *a = must_zalloc(sizeof *a + plan.shards * sizeof *a->shards);
 
     a->plan = plan;
-    a->credit = amount_min(plan.limit / 16 / MEMORY_CLASSES / 2 / plan.shards,
+    a->credit = amount_min(plan.limit / 16 / CREDIT_CLASSES / 2 / plan.shards,
                            plan.requests / 16);
     a->lock = lock != NULL ? lock : memory_lock_nothing;
     for (size_t kind = 0; kind < MEMORY_CLASSES; kind++)
@@ -108,7 +111,9 @@ static size_t memory_sum_lane(const struct memory_account *a, struct memory_view
         const size_t held = a->shards[i].lanes[kind][lane];
 
         sum += held;
-        unused += lane < MEMORY_LARGE ? amount_minus(a->credit, held) : 0;
+        unused += lane < MEMORY_LARGE && kind < CREDIT_CLASSES
+                      ? amount_minus(a->credit, held)
+                      : 0;
     }
     v->lanes[kind][lane] = sum;
     v->classes[kind] += sum;
@@ -248,22 +253,22 @@ bool memory_admit(struct memory_account *a, enum memory_part part, size_t *count
                   size_t bytes)
 {
     if (bytes > *counted && bytes - *counted > memory_room(a, part)) {
-        memory_note_refusal(a, part, bytes - *counted);
+        memory_note_refusal(a, part);
         return false;
     }
     memory_charge(a, part, counted, bytes);
     return true;
 }
 
-void memory_note_refusal(struct memory_account *a, enum memory_part part, size_t bytes)
+void memory_note_refusal(struct memory_account *a, enum memory_part part)
 {
     if (a != NULL)
-        a->refusals[part] = bytes;
+        a->refusals[part] = true;
 }
 
-size_t memory_take_refusal(struct memory_account *a, enum memory_part part)
+bool memory_take_refusal(struct memory_account *a, enum memory_part part)
 {
-    return a != NULL ? atomic_exchange(&a->refusals[part], 0) : 0;
+    return a != NULL && atomic_exchange(&a->refusals[part], false);
 }
 
 void memory_sample(struct memory_account *a, uint64_t bytes)
@@ -336,6 +341,8 @@ static bool memory_fits(const struct memory_account *a, const struct memory_view
 {
     const size_t held = v->lanes[w->hold->kind][w->lane];
 
+    if (w->hold->kind == MEMORY_REPLICATION && held == 0)
+        return true;
     if (a->is_exhausted && (w->hold->kind != MEMORY_INPUT || w->lane != MEMORY_SMALL))
         return false;
     if (held + 2 * w->least <= v->usable && w->least <= v->allowed)

@@ -12,7 +12,8 @@
  *    A lane holds at most as much as remains free, and all together memory.requests.
  *    Small and medium lanes also have a guaranteed part, which needs no lock.
  * 4. The first item of an empty lane only has to fit. Until it does, other lanes treat
- *    its size as taken. There is one maximum size: memory_item_max.
+ *    its size as taken. There is one maximum size: memory_item_max. Replication gets
+ *    its first item in any case, as the memory may be full of records that wait for it.
  * 5. A client that holds buffers and makes no progress is closed only while their memory
  *    is wanted, the longest stalled first. A wait ends after MEMORY_WAIT_MS.
  * 6. Emergency stop: while the process is above 7/8 of the limit, only small input is
@@ -74,9 +75,9 @@ void memory_charge(struct memory_account *a, enum memory_part part, size_t *coun
 bool memory_admit(struct memory_account *a, enum memory_part part, size_t *counted,
                   size_t bytes);
 /* For the problem memory_full. With MEMORY_REQUESTS: an item was above the maximum. */
-void memory_note_refusal(struct memory_account *a, enum memory_part part, size_t bytes);
-/* The bytes of the latest refusal since the last call, or 0. */
-size_t memory_take_refusal(struct memory_account *a, enum memory_part part);
+void memory_note_refusal(struct memory_account *a, enum memory_part part);
+/* Whether there was one since the last call. */
+bool memory_take_refusal(struct memory_account *a, enum memory_part part);
 
 /* `bytes`: what the process has, without socket buffers. */
 void memory_sample(struct memory_account *a, uint64_t bytes);
@@ -85,9 +86,10 @@ bool memory_is_exhausted(const struct memory_account *a);
 /* ---- buffers ---- */
 
 enum memory_class {
-    MEMORY_INPUT,  /* requests */
-    MEMORY_OUTPUT, /* freed when a client reads */
-    MEMORY_WORK,   /* freed without any client: internal reads, decompression */
+    MEMORY_INPUT,       /* requests */
+    MEMORY_OUTPUT,      /* freed when a client reads */
+    MEMORY_WORK,        /* freed without any client: internal reads, decompression */
+    MEMORY_REPLICATION, /* large batches that a follower receives */
     MEMORY_CLASSES
 };
 

@@ -274,7 +274,7 @@ static bool link_reserve_input(struct link *l)
         whole <= memory_account_plan(o->memory)->batches)
         return true;
     memory_hold_set(memory, &l->hold, 0);
-    l->hold.kind = MEMORY_WORK;
+    l->hold.kind = MEMORY_REPLICATION;
     l->wait = (struct memory_wait){&l->hold, whole, .ready = link_on_memory};
     if (memory_reserve(memory, &l->wait, l->peers->now.mono_ms))
         return true;

@@ -73,7 +73,7 @@ void connection_memory_admit(struct connection *c)
     c->is_beyond_budget = memory_room(s->account, MEMORY_CONNECTIONS) == 0;
     if (!c->is_beyond_budget)
         return;
-    memory_note_refusal(s->account, MEMORY_CONNECTIONS, CLIENT_BYTES);
+    memory_note_refusal(s->account, MEMORY_CONNECTIONS);
     if (++s->surplus_accepted % most != 0)
         return;
     for (; c != NULL; c = previous) {

@@ -12,7 +12,6 @@
 #include "proto/base/memory.h"
 
 #include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 
 enum {
@@ -242,7 +241,7 @@ static bool kafka_admits_size(struct connection *c, struct input in, size_t byte
             return true;
         if (in.len < LENGTH + 4)
             return false;
-        memory_note_refusal(c->set->account, MEMORY_REQUESTS, bytes);
+        memory_note_refusal(c->set->account, MEMORY_REQUESTS);
         if (load_u16(in.data + LENGTH) == KAFKA_PRODUCE) {
             c->strip = must_zalloc(sizeof *c->strip);
             return true;
@@ -286,8 +285,8 @@ static size_t kafka_take(struct connection *c, struct input in, size_t *whole)
         return 0;
     }
     (is_bare ? ask_bare : ask)(c, in, bytes);
-    free(c->strip);
-    c->strip = NULL;
+    if (c->strip != NULL) /* later requests must not overtake the refused batches */
+        connection_finish(c, "a request is larger than what memory.limit allows");
     return bytes;
 }
 

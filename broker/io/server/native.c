@@ -202,7 +202,7 @@ static bool read_head(struct connection *c, struct input in, struct frame *f)
         snprintf(text, sizeof text, "the frame limit is %zu bytes (%s), this one has %u",
                  limit, setting, load_u32(in.data));
         if (!greeting && load_u32(in.data) <= c->set->frame_max - 4)
-            memory_note_refusal(c->set->account, MEMORY_REQUESTS, load_u32(in.data));
+            memory_note_refusal(c->set->account, MEMORY_REQUESTS);
         put_error(c, f, st, text);
         connection_finish(c, text);
     } else {

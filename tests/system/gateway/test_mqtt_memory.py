@@ -120,8 +120,7 @@ class Memory(MqttTest):
         self.assertIn("memory is short", self.node.event("connection.refused")["message"])
         for device in devices:  # which have not read
             device.drop()
-        for n in range(len(devices)):
-            self.assert_receive([self.device(f"d{n}", keep=True)], lambda _, n=n: [n])
+        self.assert_receive([self.device(f"d{n}", keep=True) for n in range(100)], lambda n: [n])
 
     def test_devices_that_do_not_read_stop_no_other(self):
         self.leave_backlogs(30)

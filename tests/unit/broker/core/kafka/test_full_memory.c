@@ -92,7 +92,7 @@ END_TEST
 
 START_TEST(an_item_above_the_maximum_raises_the_problem)
 {
-    memory_note_refusal(account, MEMORY_REQUESTS, 20 * (size_t)MIB);
+    memory_note_refusal(account, MEMORY_REQUESTS);
     expect_logged("too large for a limit of 32 MiB");
 }
 END_TEST

@@ -198,9 +198,7 @@ START_TEST(a_message_above_the_maximum_is_an_error_and_a_noted_refusal)
 
     ck_assert(
         !mqtt_outbox_reserve(d->client, &(struct memory_hold){0}, MEMORY_LIMIT / 2));
-    ck_assert_uint_eq(
-        memory_take_refusal(cluster_node(GATEWAY)->o.memory, MEMORY_REQUESTS),
-        MEMORY_LIMIT);
+    ck_assert(memory_take_refusal(cluster_node(GATEWAY)->o.memory, MEMORY_REQUESTS));
     cluster_pass_ms(1000);
     EXPECT(d, "DISCONNECT 97; closed");
 }

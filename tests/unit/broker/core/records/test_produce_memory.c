@@ -131,8 +131,7 @@ START_TEST(only_a_batch_that_cannot_fit_is_refused)
 
     produce(&batches[_i], 1);
     ck_assert_int_eq(result(0)->error, _i == 0 ? STATUS_MESSAGE_TOO_LARGE : STATUS_OK);
-    ck_assert_uint_eq(memory_take_refusal(node->o.memory, MEMORY_REQUESTS) / MIB,
-                      _i == 0 ? 12 : 0);
+    ck_assert(memory_take_refusal(node->o.memory, MEMORY_REQUESTS) == (_i == 0));
 }
 END_TEST
 

@@ -267,8 +267,8 @@ START_TEST(clients_and_state_share_a_limit_and_each_part_keeps_some)
 
     ck_assert(memory_admit(account, MEMORY_GROUPS, &groups, 96 * MIB));
     ck_assert(!memory_admit(account, MEMORY_GROUPS, &groups, 96 * MIB + 7));
-    ck_assert_uint_eq(memory_take_refusal(account, MEMORY_GROUPS), 7);
-    ck_assert_uint_eq(memory_take_refusal(account, MEMORY_GROUPS), 0);
+    ck_assert(memory_take_refusal(account, MEMORY_GROUPS));
+    ck_assert(!memory_take_refusal(account, MEMORY_GROUPS));
     ck_assert(memory_admit(account, MEMORY_TLS, &tls, 16 * MIB));
     ck_assert_uint_eq(memory_room(account, MEMORY_TLS), 0);
     memory_charge(account, MEMORY_GROUPS, &groups, 300 * MIB);
@@ -278,7 +278,7 @@ START_TEST(clients_and_state_share_a_limit_and_each_part_keeps_some)
 }
 END_TEST
 
-START_TEST(an_exhausted_process_gets_only_small_input)
+START_TEST(an_exhausted_process_gets_only_small_input_and_one_replicated_batch)
 {
     memory_sample(account, 224 * MIB);
     ck_assert_uint_eq(ask(0, MEMORY_OUTPUT, 1)->hold.bytes, 1);
@@ -286,9 +286,10 @@ START_TEST(an_exhausted_process_gets_only_small_input)
     ck_assert_uint_eq(memory_used(account, MEMORY_OTHER), 224 * MIB);
     ck_assert_uint_eq(fill(MEMORY_OUTPUT, 1) + fill(MEMORY_INPUT, MIB), 0);
     ck_assert_uint_eq(ask(0, MEMORY_INPUT, 1)->hold.bytes, 1);
+    ck_assert_uint_eq(fill(MEMORY_REPLICATION, 20 * MIB), 1);
     memory_sample(account, 0);
     pass(0);
-    ck_assert_uint_eq(readies, 2);
+    ck_assert_uint_eq(readies, 3);
 }
 END_TEST
 
@@ -319,7 +320,7 @@ START_TEST(random_owners_stay_within_the_limit_and_are_all_served)
         for (unsigned i = 0; i < 20 && owner_count < OWNERS; i++) {
             const size_t least = 1 + prng_below(&random, most >> prng_below(&random, 16));
 
-            ask_up_to(i % 2, (enum memory_class)prng_below(&random, MEMORY_CLASSES),
+            ask_up_to(i % 2, (enum memory_class)prng_below(&random, MEMORY_REPLICATION),
                       least, 2 * least);
         }
         pass(0);
@@ -352,7 +353,8 @@ void add_tests(TCase *tc)
     tcase_add_loop_test(tc, a_wait_ends_by_its_time_or_by_a_stop, 0, 2);
     tcase_add_test(tc, memory_requests_limits_buffers_but_not_the_size_of_one);
     tcase_add_test(tc, clients_and_state_share_a_limit_and_each_part_keeps_some);
-    tcase_add_test(tc, an_exhausted_process_gets_only_small_input);
+    tcase_add_test(tc,
+                   an_exhausted_process_gets_only_small_input_and_one_replicated_batch);
     tcase_add_test(tc, without_an_account_there_is_no_limit);
     tcase_add_loop_test(tc, random_owners_stay_within_the_limit_and_are_all_served, 0, 8);
 }

@@ -248,7 +248,7 @@ START_TEST(only_the_newest_connections_are_kept_for_their_refusal)
         scene_settle(t);
     }
     ck_assert_uint_eq(atomic_load(&t->total), 1 + KEPT);
-    ck_assert_uint_gt(memory_take_refusal(t->set.account, MEMORY_CONNECTIONS), 0);
+    ck_assert(memory_take_refusal(t->set.account, MEMORY_CONNECTIONS));
     memory_charge(t->set.account, MEMORY_CONNECTIONS, &others, 0);
     scene_stop(t);
 }

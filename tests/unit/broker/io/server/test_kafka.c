@@ -423,7 +423,7 @@ static void assert_is_stripped(const struct request *r)
 }
 
 /* Cuts at every byte before and behind the large records: one by one, then all. */
-START_TEST(an_oversized_produce_is_refused_in_its_turn)
+START_TEST(an_oversized_produce_is_refused_and_not_overtaken)
 {
     const int16_t versions[] = {3, 9, kafka_api(KAFKA_PRODUCE)->max};
     const size_t edge = 120;
@@ -439,19 +439,17 @@ START_TEST(an_oversized_produce_is_refused_in_its_turn)
         for (size_t at = 0, len; at < w.len; at += len) {
             len = at == ends ? w.len - 2 * ends : piece;
             ck_assert(scene_send(t, w.data + at, len));
-            for (int unread; ioctl(t->peer, TIOCOUTQ, &unread) == 0 && unread > 0;)
+            for (int unread; fake_node(t->node)->kept_count == 0 &&
+                             ioctl(t->peer, TIOCOUTQ, &unread) == 0 && unread > 0;)
                 scene_settle(t);
             ck_assert_uint_lt(scene_memory(t), OVERSIZED / 2);
         }
-        ck_assert_uint_eq(fake_node(t->node)->kept_count, 2);
+        ck_assert_uint_eq(fake_node(t->node)->kept_count, 1);
         assert_is_stripped(TAILQ_FIRST(&fake_node(t->node)->kept));
         fake_node_let_go(t->node, 1);
-        ck_assert_int_eq(TAILQ_FIRST(&fake_node(t->node)->kept)->status, STATUS_OK);
-        fake_node_let_go(t->node, 1);
-        ck_assert_str_eq(heard_kafka(), "1 2 3");
-        ck_assert_uint_gt(memory_take_refusal(t->set.account, MEMORY_REQUESTS),
-                          OVERSIZED);
-        t->got.len = 0;
+        ck_assert_str_eq(heard_kafka(), "1 2 closed");
+        ck_assert(memory_take_refusal(t->set.account, MEMORY_REQUESTS));
+        close(scene_connect(t));
     }
 }
 END_TEST
@@ -469,8 +467,7 @@ START_TEST(other_oversized_requests_end_the_connection)
     write_bytes(&w, zeros, _i == 2 ? sizeof zeros : 0);
     scene_send(t, w.data, w.len);
     ck_assert_str_eq(heard_kafka(), "1 closed");
-    ck_assert_uint_eq(memory_take_refusal(t->set.account, MEMORY_REQUESTS),
-                      _i == 1 ? 0 : OVERSIZED);
+    ck_assert(memory_take_refusal(t->set.account, MEMORY_REQUESTS) == (_i != 1));
 }
 END_TEST
 
@@ -525,7 +522,7 @@ void add_tests(TCase *tc)
     tcase_add_loop_test(tc, nonsense_ends_the_connection, 0,
                         sizeof nonsense / sizeof nonsense[0]);
     tcase_add_test(tc, frames_have_a_limit);
-    tcase_add_loop_test(tc, an_oversized_produce_is_refused_in_its_turn, 0, 3);
+    tcase_add_loop_test(tc, an_oversized_produce_is_refused_and_not_overtaken, 0, 3);
     tcase_add_loop_test(tc, other_oversized_requests_end_the_connection, 0, 3);
     tcase_add_test(tc, parked_requests_cost_little);
     tcase_add_loop_test(tc, kafka_garbage_is_survived, 0, 20);
