@@ -377,7 +377,7 @@ END_TEST
 /* Its wait is granted, expires, or is granted during a stop. */
 START_TEST(another_brokers_fetch_waits_for_work_memory)
 {
-    const char *answers[] = {"[0..1]", "{high_watermark=2}", "SHUTTING_DOWN"};
+    const char *answers[] = {"[0..1]", "REQUEST_TIMED_OUT", "SHUTTING_DOWN"};
     struct memory_account *account =
         memory_account_new(memory_plan_make(32 << 20, 1, 0), NULL);
     struct node *n = fake_wire_node(w, 0);

@@ -74,11 +74,13 @@ START_TEST(an_answer_above_the_stores_share_waits_for_memory)
 {
     struct memory_account *account =
         memory_account_new(memory_plan_make(32 << 20, 1, 0), NULL);
+    struct memory_hold other_link = {.kind = MEMORY_REPLICATION};
     struct asked *a;
 
     pair->peers->o.memory = account;
     pair->forgetful = true;
     memory_sample(account, 32 << 20);
+    ck_assert(memory_try_reserve(memory_account_shard(account, 0), &other_link, 7 << 20));
     assert_end(ask_records(2 << 20), STATUS_OK);
     a = ask_records(7 << 20);
     while (a->ends == 0 && memory_oldest_wait_ms(account) == INT64_MAX)
@@ -86,7 +88,7 @@ START_TEST(an_answer_above_the_stores_share_waits_for_memory)
     ck_assert_uint_eq(a->ends, 0);
     if (_i)
         peers_stop(pair->peers);
-    memory_sample(account, 0);
+    memory_hold_set(memory_account_shard(account, 0), &other_link, 0);
     memory_run(memory_account_shard(account, 0), pair->peers->now.mono_ms);
     assert_end(a, _i ? STATUS_CLOSED : STATUS_OK);
     ck_assert_uint_eq(memory_used(account, MEMORY_REQUESTS), 0);

@@ -152,7 +152,7 @@ START_TEST(a_backlog_may_begin_while_a_producer_waits_for_memory)
     /* Another client's wait is first in the queue. */
     struct memory_wait first = {.hold = &others, .least = 1 << 20};
 
-    memory_hold_set(t->set.memory, &others, 8500 << 10);
+    memory_hold_set(t->set.memory, &others, 8800 << 10);
     ck_assert(!memory_reserve(t->set.memory, &first, t->now.mono_ms));
     w.len = 0;
     say_produce(&w, 4, 600000);

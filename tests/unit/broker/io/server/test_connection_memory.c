@@ -118,6 +118,7 @@ START_TEST(an_expired_wait_closes_only_a_large_request)
     struct memory_hold others = {0};
     struct connection *medium;
 
+    greet(t);
     memory_hold_set(t->set.memory, &others, 40 << 20);
     begin_produce(t, 20 << 20, 500000);
     medium = begin_produce(t, 1 << 20, 500000);
