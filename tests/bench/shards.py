@@ -20,6 +20,7 @@ from leat_build import built
 from leat_system import Broker
 
 PARTITIONS, BATCHES, ROUNDS = 64, 1280, 7
+REPEATS = 20  # of cheap batches, so that the broker's periodic work does not dominate
 SHARDS = (1, 2, 8)
 # Batches per request (Java sends many, librdkafka one), records of 100 bytes per batch, and
 # requests in flight.
@@ -67,11 +68,13 @@ def measure(shards: int, rounds: int, leatd: str | None = None) -> dict[str, lis
             broker.load("produce", "records=100", *stored)
             for _ in range(rounds + 1):
                 for name, (spread, records, in_flight) in LOADS.items():
+                    batches = BATCHES * (REPEATS if spread > 1 else 1)
                     broker.load("produce", f"spread={spread}", f"records={records}",
-                                f"in-flight={in_flight}", f"total={BATCHES * records}")
-                    counts[name].append(broker.instructions() / BATCHES)
+                                f"in-flight={in_flight}", f"total={batches * records}")
+                    counts[name].append(broker.instructions() / batches)
                 for name, size in FETCHES.items():
-                    read = broker.load("read", f"fetch-bytes={size}", *stored)
+                    read = sum(broker.load("read", f"fetch-bytes={size}", *stored)
+                               for _ in range(REPEATS if size >= 1 << 20 else 1))
                     counts[name].append(broker.instructions() / (read / 100))
         finally:
             broker.kill()

@@ -127,17 +127,21 @@ static void usage_send(struct coordinator *c, int64_t now_ms)
 /* The number of groups is reported at once, the rest once a second. */
 void usage_turn(struct coordinator *c, int64_t now_ms)
 {
-    const struct usage_exchange *u = &c->usage;
+    struct usage_exchange *u = &c->usage;
     const struct group_usage own = usage_own(c);
     const bool has_paused = now_ms >= u->sent_ms + REPORT_MS;
 
     if (c->replica.partition == 0 || u->is_sending || (u->has_failed && !has_paused))
         return;
+    if (has_paused && u->checked_metadata != c->o.image->applied) {
+        u->checked_metadata = c->o.image->applied;
+        if (u->source_epoch != 0 && u->source_epoch != usage_source_epoch(c))
+            u->source_epoch = 0;
+    }
     if (u->source_epoch == 0 || own.groups != u->sent.groups ||
         own.used_groups != u->sent.used_groups ||
         (has_paused &&
-         (own.members != u->sent.members || own.classic_bytes != u->sent.classic_bytes ||
-          u->source_epoch != usage_source_epoch(c))))
+         (own.members != u->sent.members || own.classic_bytes != u->sent.classic_bytes)))
         usage_send(c, now_ms);
 }
 

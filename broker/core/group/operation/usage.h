@@ -21,8 +21,9 @@ struct usage_exchange {
     /* The other partitions. */
     struct group_usage others, sent;
     int32_t source_epoch; /* under which partition 0 has heard `sent`; 0: it has not */
-    int64_t sent_ms;      /* mono */
-    bool has_failed;      /* the last report */
+    int64_t checked_metadata; /* its offset when that epoch was last compared */
+    int64_t sent_ms;          /* mono */
+    bool has_failed;          /* the last report */
     bool is_sending;
     struct peer_call call;
     struct operation *waiting; /* for its answer; linked through `work` */
