@@ -61,6 +61,7 @@ static struct memory_plan configure_memory(const struct swarm *s, const struct c
         plan.small = (uint64_t)s->small_bytes;
         plan.cache = 32 * plan.small;
         plan.medium = plan.small * MEMORY_MEDIUM_BYTES / MEMORY_SMALL_BYTES;
+        plan.large = 2 * plan.medium;
     }
     if (s->requests_kb > 0)
         plan.requests = (uint64_t)s->requests_kb << 10;

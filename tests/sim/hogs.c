@@ -22,9 +22,11 @@ static size_t hog_draw_size(struct hog *h, enum memory_lane lane)
 {
     struct memory_account *a = h->at->memory->account;
     const struct memory_plan *plan = memory_account_plan(a);
-    const uint64_t sizes[] = {0, plan->small, plan->medium, memory_item_max(a)};
+    const uint64_t sizes[] = {0, plan->small, plan->medium, plan->large,
+                              memory_item_max(a)};
 
-    return (size_t)chance_range(&h->random, (int64_t)sizes[lane] + 1,
+    return (size_t)chance_range(&h->random,
+                                (int64_t)sizes[lane] + (sizes[lane] < sizes[lane + 1]),
                                 (int64_t)sizes[lane + 1]);
 }
 
@@ -35,7 +37,7 @@ static void hog_reserve(struct hog *h)
     const enum memory_lane lane =
         (enum memory_lane)prng_below(&h->random, MEMORY_UNQUEUED);
 
-    h->count = chance_range(&h->random, 1, lane == MEMORY_LARGE ? 3 : HOG_CONNECTIONS);
+    h->count = chance_range(&h->random, 1, lane == MEMORY_HUGE ? 3 : HOG_CONNECTIONS);
     for (struct reservation *r = h->connections; r < h->connections + h->count; r++) {
         const size_t bytes = hog_draw_size(h, lane);
         const int64_t shard = chance_range(&h->random, 0, h->town->swarm->shards - 1);

@@ -32,8 +32,7 @@ struct slice shared_bytes_take(struct writer *from, struct memory_shard *memory)
 
     CHECK(!from->failed);
     /* The hold moves to a smaller lane if its size allows that. */
-    *s =
-        (struct shared_bytes){.memory = memory, .hold = {0, MEMORY_OUTPUT, MEMORY_LARGE}};
+    *s = (struct shared_bytes){.memory = memory, .hold = {0, MEMORY_OUTPUT, MEMORY_HUGE}};
     memory_hold_set(memory, &s->hold, sizeof *s + len);
     buf_init(&s->buf, must_realloc(from->data, len), len, shared_bytes_free);
     *from = writer_growing();

@@ -201,10 +201,16 @@ static size_t produce_limit_work(const struct node *n, struct produce_group *g)
     const size_t margin = amount_max(plan->limit - plan->pool, plan->configured_item);
 
     g->look.window_max = amount_minus(item, amount_minus(g->produce->bytes, margin));
-    for (struct produce_part **at = g->parts; at < g->parts + g->count; at++)
-        if ((*at)->batch_bytes > amount_max(g->look.window_max, margin) &&
-            !is_refused(n, *at, image_topic_by_id(n->image, (*at)->topic_id)))
+    for (struct produce_part **at = g->parts; at < g->parts + g->count; at++) {
+        const struct topic *topic = image_topic_by_id(n->image, (*at)->topic_id);
+
+        /* For each follower, a broker may send one copy and receive one. */
+        if ((*at)->batch_bytes > margin && !is_refused(n, *at, topic) &&
+            (*at)->batch_bytes >
+                g->look.window_max /
+                    (2 * topic->partitions[(*at)->partition].replica_count - 1))
             set_verified(*at, STATUS_MESSAGE_TOO_LARGE);
+    }
     return amount_max(amount_minus(item, g->produce->bytes), plan->medium + 1);
 }
 

@@ -138,11 +138,11 @@ static struct memory_view memory_view_locked(const struct memory_account *a)
         amount_max(amount_minus(p->pool, store + v.persistent), slack + p->limit / 8);
     v.item_max = capacity - amount_max(capacity / 4, slack);
     for (size_t kind = 0; kind < MEMORY_CLASSES; kind++) {
-        const struct memory_wait *w = TAILQ_FIRST(&a->queues[kind][MEMORY_LARGE].waits);
+        const struct memory_wait *w = TAILQ_FIRST(&a->queues[kind][MEMORY_HUGE].waits);
 
         for (size_t lane = 0; lane < MEMORY_LANES; lane++)
             taken += memory_sum_lane(a, &v, kind, lane);
-        if (w != NULL && v.lanes[kind][MEMORY_LARGE] == 0)
+        if (w != NULL && v.lanes[kind][MEMORY_HUGE] == 0)
             promised += amount_min(w->least, v.item_max);
     }
     v.free = amount_minus(capacity, taken + v.buffers);
@@ -228,6 +228,7 @@ uint64_t memory_used(struct memory_account *a, enum memory_part part)
     return part == MEMORY_REQUESTS ? memory_view_of(a).buffers : a->parts[part];
 }
 
+/* A sixteenth stays free, since new clients soon fill socket buffers. */
 uint64_t memory_room(struct memory_account *a, enum memory_part part)
 {
     CHECK(memory_part_row(part)->is_persistent);
@@ -235,9 +236,9 @@ uint64_t memory_room(struct memory_account *a, enum memory_part part)
         return INT64_MAX;
     const struct memory_view v = memory_view_of(a);
 
-    return amount_max(
-        amount_minus(a->plan.limit / 16, a->parts[part]),
-        amount_min(amount_minus(a->plan.limit / 8 * 3, v.persistent), v.free));
+    return amount_max(amount_minus(a->plan.limit / 16, a->parts[part]),
+                      amount_min(amount_minus(a->plan.limit / 8 * 3, v.persistent),
+                                 amount_minus(v.free, a->plan.limit / 16)));
 }
 
 void memory_charge(struct memory_account *a, enum memory_part part, size_t *counted,
@@ -294,9 +295,11 @@ static enum memory_lane memory_lane_of(const struct memory_plan *p,
 {
     if (h->lane == MEMORY_UNQUEUED)
         return MEMORY_UNQUEUED;
-    if (least > p->medium || (h->lane == MEMORY_LARGE && total > p->medium))
-        return MEMORY_LARGE;
-    return total > p->small ? MEMORY_MEDIUM : MEMORY_SMALL;
+    if (total <= p->medium)
+        return total > p->small ? MEMORY_MEDIUM : MEMORY_SMALL;
+    if (least > p->large || (h->lane == MEMORY_HUGE && total > p->large))
+        return MEMORY_HUGE;
+    return least > p->medium || h->lane >= MEMORY_LARGE ? MEMORY_LARGE : MEMORY_MEDIUM;
 }
 
 /* It adds first, so that another thread never sees too little. */
@@ -347,9 +350,10 @@ static bool memory_fits(const struct memory_account *a, const struct memory_view
         return false;
     if (held + 2 * w->least <= v->usable && w->least <= v->allowed)
         return true;
-    if (w->lane == MEMORY_LARGE)
+    if (w->lane == MEMORY_HUGE)
         return held == 0 && (amount_min(w->least, v->item_max) <= v->free || PLANT(74));
-    return held == 0 || held + w->least <= a->credit * a->plan.shards;
+    return held == 0 ||
+           (w->lane < MEMORY_LARGE && held + w->least <= a->credit * a->plan.shards);
 }
 
 static struct memory_queue *memory_queue_of(struct memory_account *a,

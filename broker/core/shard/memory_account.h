@@ -8,12 +8,12 @@
  * 2. Clients and stored state do not free themselves, so together they get at most 3/8 of
  *    the limit, and each part at least 1/16. Beyond that they are refused. Their owners
  *    first drop what is idle or can be rebuilt.
- * 3. Buffers wait instead. Each class has a FIFO lane for small, medium and large items.
- *    A lane holds at most as much as remains free, and all together memory.requests.
- *    Small and medium lanes also have a guaranteed part, which needs no lock.
- * 4. The first item of an empty lane only has to fit. Until it does, other lanes treat
- *    its size as taken. There is one maximum size: memory_item_max. Replication gets
- *    its first item in any case, as the memory may be full of records that wait for it.
+ * 3. Buffers wait instead. Each class has four FIFO lanes, by the size of items. A lane
+ *    holds at most as much as remains free, and all together memory.requests. Small and
+ *    medium lanes also have a guaranteed part, which needs no lock.
+ * 4. An empty lane gets its first item. A huge one has to fit, and until it does, other
+ *    lanes treat its size as taken; except in replication, for which the memory may be
+ *    waiting. There is one maximum size: memory_item_max.
  * 5. A client that holds buffers and makes no progress is closed only while their memory
  *    is wanted, the longest stalled first. A wait ends after MEMORY_WAIT_MS.
  * 6. Emergency stop: while the process is above 7/8 of the limit, only small input is
@@ -97,12 +97,13 @@ enum memory_lane {
     MEMORY_SMALL,
     MEMORY_MEDIUM,
     MEMORY_LARGE,
+    MEMORY_HUGE,
     MEMORY_UNQUEUED, /* is only charged, and fills no other lane */
     MEMORY_LANES
 };
 
 /* The buffers of one owner, who sets `kind`, and may set `lane` to MEMORY_UNQUEUED. A
- * hold is small or medium by its total, and large while it has a large item. */
+ * hold is small or medium by its total, and larger only by a single item. */
 struct memory_hold {
     size_t bytes;
     enum memory_class kind;
@@ -114,9 +115,9 @@ struct memory_wait {
     size_t least, most; /* above `least` it gets at most memory_share */
     void (*ready)(struct memory_wait *w);
     size_t bytes; /* the result, which was added to the hold; 0: the wait has expired */
+    enum memory_lane lane; /* in which it has waited */
     /* Private. */
     struct memory_shard *shard; /* NULL: it does not wait */
-    enum memory_lane lane;
     bool is_decided;
     int64_t since_ms;
     TAILQ_ENTRY(memory_wait) link;

@@ -12,6 +12,7 @@ struct memory_plan memory_plan_make(uint64_t limit, unsigned shards, uint64_t ho
                             .pool = limit / 8 * 7,
                             .small = MEMORY_SMALL_BYTES,
                             .medium = MEMORY_MEDIUM_BYTES,
+                            .large = amount_max(limit / 64, MEMORY_MEDIUM_BYTES),
                             .requests = limit,
                             .hot = amount_max(share / 16, buffer),
                             .compaction = amount_max(share / 8, buffer),

@@ -13,8 +13,8 @@ enum {
 struct memory_plan {
     unsigned shards;
     uint64_t limit;
-    uint64_t pool;            /* the limit without its margin */
-    uint64_t small, medium;   /* the largest item of these lanes */
+    uint64_t pool;                 /* the limit without its margin */
+    uint64_t small, medium, large; /* the largest item of these lanes */
     uint64_t configured_item; /* a setting demands that items of this size are accepted */
     /* For each shard: */
     uint64_t requests;        /* memory.requests */

@@ -88,7 +88,7 @@ static void response_send_body(struct connection *c, struct writer *body)
     }
     if (body->len > MEMORY_MEDIUM_BYTES) { /* it stays in the lane of its reservation */
         memory_hold_set(c->set->memory, &c->output, 0);
-        c->output.lane = MEMORY_LARGE;
+        c->output.lane = MEMORY_HUGE;
     }
     taken = shared_bytes_take(body, NULL);
     output_slice(&c->out, &taken);

@@ -560,7 +560,6 @@ void connection_put_answer(struct connection *c, struct call *call)
         call->throttle_ms = quotas_throttle_ms(c, call);
         c->protocol->answer(c, call);
         c->sends_one_way |= c->out.bytes == before;
-        c->was_acknowledged |= c->out.bytes > before && call->request.used.produced > 0;
         if (call->is_last)
             connection_finish(c, NULL);
         connection_touch(c);

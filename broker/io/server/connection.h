@@ -182,7 +182,6 @@ struct connection {
     bool has_queued_hello : 1;  /* in connections.hellos */
     bool has_socket_input : 1;  /* much, when it was last measured */
     bool sends_one_way : 1;     /* a request of it had no answer */
-    bool was_acknowledged : 1;  /* a request with records had an answer */
     bool was_seen_closed : 1;   /* by a sweep */
     unsigned unread_rounds : 6; /* of MEMORY_CHECK_MS, in which the kernel's output has
                                    not shrunk */

@@ -122,16 +122,16 @@ static void connection_take_input_grant(struct connection *c, struct memory_wait
 {
     connection_return_input(c);
     c->input_reserved = w.bytes;
-    c->reserves_whole = w.bytes > 0 && w.least == c->in_whole;
+    c->reserves_whole = w.bytes > 0 && w.most == 0;
 }
 
-/* After an expired wait it asks again. But a large request has no guaranteed part, and
+/* After an expired wait it asks again. But a huge request has no guaranteed part, and
  * may lack the memory of the others that wait, so it is closed. */
 static void connection_on_input_ready(struct memory_wait *w)
 {
     struct connection *c = container_of(w, struct input_wait, wait)->connection;
 
-    if (w->bytes == 0 && w->least > MEMORY_MEDIUM_BYTES) {
+    if (w->bytes == 0 && w->lane == MEMORY_HUGE) {
         connection_abort(c, MEMORY_REFUSAL);
         return;
     }
@@ -153,11 +153,18 @@ static void connection_ask_for_input(struct connection *c, size_t have, size_t r
     struct memory_wait w = {.hold = &c->input,
                             .least = CONNECTION_PEEK_BYTES,
                             .most =
-                                amount_min(amount_max(rest, c->chunk_bytes), prefix_max),
+                                amount_min(amount_max(rest, c->chunk_bytes),
+                                           amount_max(prefix_max, CONNECTION_PEEK_BYTES)),
                             .ready = connection_on_input_ready};
 
-    if (rest > 0 && have >= prefix_max)
-        w.least = w.most = c->in_whole;
+    if (rest > 0 && have >= prefix_max) {
+        /* HTTP and MQTT copy it into batches. A lane's margin covers medium copies. */
+        const bool has_copy =
+            c->protocol->start != NULL && c->in_whole > MEMORY_MEDIUM_BYTES;
+
+        w.least = has_copy ? 2 * c->in_whole : c->in_whole;
+        w.most = 0;
+    }
     if (memory_reserve_now(s->memory, &w)) {
         connection_take_input_grant(c, w);
         return;
@@ -338,12 +345,10 @@ static void connections_close_stalled(struct connections *s, int64_t before_ms)
     free(stalled);
 }
 
-/* Its client will send the input again: it has had records acknowledged, and has sent
- * none without. */
+/* As far as is known, its client waits for an acknowledgement. */
 static bool connection_will_retry(const struct connection *c)
 {
-    return !c->protocol->is_one_way && !c->sends_one_way && c->was_acknowledged &&
-           !client_has_closed(c);
+    return !c->protocol->is_one_way && !c->sends_one_way && !client_has_closed(c);
 }
 
 /* No reservation limits what the kernel receives for connections that wait. */

@@ -7,6 +7,7 @@ import signal
 import socket
 
 import leat_swarm
+from leat_cluster import Cluster
 from leat_gateway import MQTT, Api, connect, field, packet
 from leat_swarm import Swarm, produce_once
 from leat_system import Broker, SystemTest, kafka_frame, main, until
@@ -54,6 +55,17 @@ class Budget(SystemTest):
         self.start("64MiB")
         with Swarm(leat_swarm.Kafka(self.node), 2, leat_swarm.produce, 32 * MIB, 1) as swarm:
             until(lambda: swarm.counts.stored >= 3)
+
+    def test_a_replicated_batch_must_fit_with_its_copies(self):
+        cluster = Cluster(self.directory, 3, args=[
+            "--memory.limit", "64MiB", "--max.message.bytes", "20000000"])
+        self.brokers.extend(cluster.nodes)
+        node = cluster.start().node(1)
+        for name, replicas, size, status in ("a", 1, 12, 0), ("b", 3, 12, 1), ("c", 3, 8, 0):
+            cluster.create(name, 1, replicas, **{"min.insync.replicas": 1, "segment.bytes": "1GiB"})
+            answer = node.leat("produce", name, "-z", "none", input="x" * size * 1_000_000)
+            self.assertEqual(answer.returncode, status, answer.stderr)
+            self.assertEqual("memory.limit" in answer.stderr, status == 1)
 
     def test_libleat_learns_the_request_limit(self):
         self.start("32MiB")

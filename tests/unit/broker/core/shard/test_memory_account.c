@@ -122,7 +122,7 @@ END_TEST
 
 START_TEST(a_full_lane_does_not_delay_smaller_items)
 {
-    const size_t sizes[] = {MEMORY_SMALL_BYTES, MEMORY_MEDIUM_BYTES};
+    const size_t sizes[] = {MEMORY_SMALL_BYTES, MEMORY_MEDIUM_BYTES, 4 * MIB};
 
     fill(MEMORY_OUTPUT, sizes[_i] + 1);
     ck_assert_uint_eq(ask(1, MEMORY_OUTPUT, sizes[_i])->hold.bytes, sizes[_i]);
@@ -143,7 +143,7 @@ START_TEST(a_queue_is_served_in_order_across_shards)
 {
     struct owner *holder = ask(0, MEMORY_INPUT, 60 * MIB);
     struct owner *first = ask(1, MEMORY_INPUT, 100 * MIB);
-    struct owner *second = ask(0, MEMORY_INPUT, 2 * MIB);
+    struct owner *second = ask(0, MEMORY_INPUT, 5 * MIB);
 
     release(holder);
     ck_assert_int_eq(memory_deadline(shards[0], now_ms), now_ms);
@@ -230,7 +230,8 @@ START_TEST(charges_leave_the_guaranteed_part)
 
     memory_charge(account, MEMORY_SOCKETS, &sockets, 200 * MIB);
     ck_assert_uint_eq(fill(MEMORY_INPUT, MIB), 2);
-    ck_assert_uint_eq(fill(MEMORY_INPUT, 2 * MIB), 0);
+    ck_assert_uint_eq(fill(MEMORY_INPUT, 2 * MIB), 1);
+    ck_assert_uint_eq(fill(MEMORY_INPUT, 5 * MIB), 0);
     ck_assert_uint_eq(memory_room(account, MEMORY_CONNECTIONS), 16 * MIB);
 }
 END_TEST
@@ -331,7 +332,7 @@ START_TEST(random_owners_stay_within_the_limit_and_are_all_served)
                 served++;
             }
         }
-        CHECK(sum <= (FREE_MIB + 16) * MIB);
+        CHECK(sum <= (FREE_MIB + 16 + 3 * 4) * MIB);
     }
     ck_assert_uint_gt(readies, OWNERS / 4);
 }
@@ -341,7 +342,7 @@ void add_tests(TCase *tc)
 {
     tcase_add_checked_fixture(tc, setup, teardown);
     tcase_add_test(tc, a_lane_holds_as_much_as_stays_free);
-    tcase_add_loop_test(tc, a_full_lane_does_not_delay_smaller_items, 0, 2);
+    tcase_add_loop_test(tc, a_full_lane_does_not_delay_smaller_items, 0, 3);
     tcase_add_test(tc, an_owner_of_many_small_items_leaves_the_small_lane);
     tcase_add_test(tc, a_queue_is_served_in_order_across_shards);
     tcase_add_test(tc, a_grant_that_is_cancelled_before_its_callback_is_returned);

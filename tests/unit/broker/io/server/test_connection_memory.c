@@ -112,7 +112,7 @@ START_TEST(a_stalled_sender_is_closed_only_while_another_waits)
 }
 END_TEST
 
-START_TEST(an_expired_wait_closes_only_a_large_request)
+START_TEST(an_expired_wait_closes_only_a_huge_request)
 {
     struct scene *t = scene_start_limited("32MiB", "256MiB", 64 << 20, 1);
     struct memory_hold others = {0};
@@ -449,7 +449,7 @@ void add_tests(TCase *tc)
     tcase_add_test(tc, a_client_that_reads_while_the_broker_is_paused_stays);
     tcase_add_test(tc, a_request_reserves_its_size_after_a_prefix);
     tcase_add_loop_test(tc, a_stalled_sender_is_closed_only_while_another_waits, 0, 2);
-    tcase_add_test(tc, an_expired_wait_closes_only_a_large_request);
+    tcase_add_test(tc, an_expired_wait_closes_only_a_huge_request);
     tcase_add_test(tc, the_prefixes_of_waiting_requests_leave_room_for_the_first);
     tcase_add_test(tc, only_the_longest_stalled_readers_are_closed_for_a_waiter);
     tcase_add_test(tc, a_read_that_waits_fills_no_lane);
