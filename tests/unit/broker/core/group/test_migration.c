@@ -677,6 +677,7 @@ START_TEST(members_and_new_leaders_are_reported_within_a_second)
     settle();
     ck_assert_uint_eq(usage_total(source.c).members, 0);
     image_topic_by_id(&target.image, groups_topic_id)->partitions[0].leader_epoch++;
+    target.image.applied++;
     settle();
     ck_assert_uint_eq(usage_total(source.c).members, 3);
 }
