@@ -351,23 +351,25 @@ static bool connection_will_retry(const struct connection *c)
     return !c->protocol->is_one_way && !c->sends_one_way && !client_has_closed(c);
 }
 
-/* No reservation limits what the kernel receives for connections that wait. */
+/* No reservation limits what the kernel receives for connections that wait. The oldest
+ * keep a sixteenth of the limit, as closing them would free little. */
 static void connections_close_newest_senders(struct connections *s)
 {
     const struct memory_plan *plan = memory_account_plan(s->account);
-    size_t excess =
-        amount_minus(s->o.budget->process + memory_used(s->account, MEMORY_SOCKETS),
-                     (plan->pool + plan->limit) / 2) /
-        plan->shards;
-    struct connection *c = TAILQ_LAST(&s->all, connection_list), *previous;
+    struct connection *next;
+    size_t bytes = 0;
 
-    for (; c != NULL && excess > 0; c = previous) {
-        previous = TAILQ_PREV(c, connection_list, all_link);
-        if (c->has_socket_input && c->calls == 0 && c->input_wait != NULL &&
-            (memory_is_exhausted(s->account) || connection_will_retry(c))) {
-            excess = amount_minus(excess, c->unqueued.bytes + MEMORY_SMALL_BYTES);
+    if (s->o.budget->process + memory_used(s->account, MEMORY_SOCKETS) <=
+        (plan->pool + plan->limit) / 2)
+        return;
+    for (struct connection *c = TAILQ_FIRST(&s->all); c != NULL; c = next) {
+        next = TAILQ_NEXT(c, all_link);
+        if (!c->has_socket_input || c->calls > 0 || c->input_wait == NULL)
+            continue;
+        bytes += c->unqueued.bytes + MEMORY_SMALL_BYTES;
+        if (bytes * plan->shards > plan->limit / 16 &&
+            (memory_is_exhausted(s->account) || connection_will_retry(c)))
             connection_abort(c, MEMORY_REFUSAL);
-        }
     }
 }
 

@@ -147,6 +147,31 @@ START_TEST(the_prefixes_of_waiting_requests_leave_room_for_the_first)
 }
 END_TEST
 
+START_TEST(near_the_limit_only_the_oldest_waiting_senders_stay)
+{
+    struct scene *t = scene_start_limited("32MiB", "256MiB", 32 << 20, 1);
+    struct memory_hold others = {0};
+    struct connection *senders[30];
+    size_t sockets = 0;
+
+    memory_hold_set(t->set.memory, &others, 20 << 20);
+    for (size_t i = 0; i < 30; i++)
+        senders[i] = begin_produce(t, 1 << 20, 50000);
+    for (size_t above = 0; above < 2; above++) {
+        for (size_t i = 0; i < 30; i++)
+            senders[i]->has_socket_input = true; /* measured only for TCP */
+        memory_charge(t->set.account, MEMORY_SOCKETS, &sockets,
+                      (30 << 20) - t->budget.process - t->set.socket_bytes + above);
+        t->set.now.mono_ms += MEMORY_CHECK_MS;
+        connections_reclaim_memory(&t->set);
+        ck_assert_uint_eq(atomic_load(&t->total), above ? 21 : 31);
+    }
+    ck_assert_ptr_eq(TAILQ_LAST(&t->set.all, connection_list), senders[19]);
+    memory_hold_set(t->set.memory, &others, 0);
+    scene_stop(t);
+}
+END_TEST
+
 static void on_granted(struct memory_wait *w)
 {
     ck_assert_uint_eq(w->bytes, w->least);
@@ -451,6 +476,7 @@ void add_tests(TCase *tc)
     tcase_add_loop_test(tc, a_stalled_sender_is_closed_only_while_another_waits, 0, 2);
     tcase_add_test(tc, an_expired_wait_closes_only_a_huge_request);
     tcase_add_test(tc, the_prefixes_of_waiting_requests_leave_room_for_the_first);
+    tcase_add_test(tc, near_the_limit_only_the_oldest_waiting_senders_stay);
     tcase_add_test(tc, only_the_longest_stalled_readers_are_closed_for_a_waiter);
     tcase_add_test(tc, a_read_that_waits_fills_no_lane);
     tcase_add_loop_test(tc, a_small_heap_is_trimmed_more_often, 0, 2);
