@@ -47,6 +47,7 @@ static void door_mark_lane(const struct reservation *r)
     const struct memory_plan *plan = memory_account_plan(r->memory->account);
 
     if (r->wait.least <= plan->small)
+        /* NOLINTNEXTLINE(bugprone-branch-clone): marks are empty in a release */
         MARK("a small item waits for memory");
     else if (r->wait.least <= plan->medium)
         MARK("a medium item waits for memory");
@@ -74,6 +75,7 @@ static void visit_reserve_output(struct visit *v, size_t least, int64_t now_ms)
     } else if (!reservation_ask(&v->output, least, v->allowance->most, now_ms)) {
         door_mark_lane(&v->output);
         switch (net_protocol_of(v->request)) {
+        /* NOLINTNEXTLINE(bugprone-branch-clone): marks are empty in a release */
         case NET_NATIVE: MARK("a native response waits for memory"); break;
         case NET_KAFKA: MARK("a Kafka response waits for memory"); break;
         case NET_HTTP: MARK("an HTTP response waits for memory"); break;
@@ -154,6 +156,7 @@ static void visit_reserve_input(struct visit *v, int64_t now_ms)
     } else if (!reservation_ask(&v->input, bytes, bytes, now_ms)) {
         door_mark_lane(&v->input);
         switch (net_protocol_of(r)) {
+        /* NOLINTNEXTLINE(bugprone-branch-clone): marks are empty in a release */
         case NET_NATIVE: MARK("a native request waits for memory"); break;
         case NET_KAFKA: MARK("a Kafka request waits for memory"); break;
         case NET_HTTP: MARK("an HTTP request waits for memory"); break;

@@ -92,6 +92,7 @@ void oracle_check_start(struct oracle *o, struct sim_partition *p,
     const int64_t end = oracle_unexpired_end(o, p, b->number, start);
 
     if (end == 0)
+        /* NOLINTNEXTLINE(bugprone-branch-clone): marks are empty in a release */
         MARK("records expire by age");
     else if (limit > 0 && (oracle_is_reading(p) || oracle_bytes_from(p, end) >= limit))
         MARK("records expire by size");
