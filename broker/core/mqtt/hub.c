@@ -41,21 +41,46 @@ void mqtt_delivery_unref(struct mqtt_delivery *d)
         buf_unref(d->bytes.buf);
 }
 
+/* A reference to a copy that is still in use, or NULL. The content is compared, because
+ * an offset can be used again, for example by a new topic of the same name. */
+static struct mqtt_delivery *hub_find_delivery(const struct map *index, struct bytes key,
+                                               const struct mqtt_delivery *like)
+{
+    struct buf *known = map_get(index, key);
+    struct mqtt_delivery *d = known != NULL ? (void *)known->data : NULL;
+    const struct mqtt_message *m = &like->content.message;
+
+    if (d == NULL || d->partition != like->partition || d->offset != like->offset ||
+        d->content.expires_ms != like->content.expires_ms ||
+        d->content.message.qos != m->qos ||
+        d->content.message.is_retained != m->is_retained ||
+        !bytes_equal(d->content.message.topic, m->topic) ||
+        !bytes_equal(d->content.message.properties, m->properties) ||
+        !bytes_equal(d->content.message.payload, m->payload))
+        return NULL;
+    buf_ref(known);
+    return d;
+}
+
+/* Its members from `topic` to `offset`, which have no padding. */
+static struct bytes hub_delivery_key(const struct mqtt_delivery *d)
+{
+    const size_t at = offsetof(struct mqtt_delivery, topic);
+
+    return (struct bytes){(const uint8_t *)d + at, sizeof *d - at};
+}
+
 struct mqtt_delivery *mqtt_delivery_of_retained(struct mqtt_shard *s,
                                                 const Leat__MqttMessage *m)
 {
     const struct mqtt_content content = mqtt_content_from_wire(m);
-    struct buf *known = map_get(&s->retained, content.message.topic);
-    struct mqtt_delivery *d = known != NULL ? (void *)known->data : NULL;
+    const struct mqtt_delivery like = {
+        .content = content, .partition = m->partition, .offset = m->offset};
+    struct mqtt_delivery *d =
+        hub_find_delivery(&s->retained, content.message.topic, &like);
 
-    /* An offset can be used again, for example by a new topic of the same name. */
-    if (d != NULL && d->partition == m->partition && d->offset == m->offset &&
-        d->content.expires_ms == content.expires_ms && d->content.message.qos == m->qos &&
-        bytes_equal(d->content.message.properties, content.message.properties) &&
-        bytes_equal(d->content.message.payload, content.message.payload)) {
-        buf_ref(known);
+    if (d != NULL)
         return d;
-    }
     d = mqtt_delivery_new(s->node, &content);
     d->partition = m->partition;
     d->offset = m->offset;
@@ -291,6 +316,11 @@ static void hub_decode_record(struct hub_match *m, const struct record *r)
         return;
     m->content = mqtt_content_of(r, &m->topic->shard->properties);
     m->bytes = mqtt_message_bytes(&m->content.message);
+    const struct mqtt_delivery like = {
+        .content = m->content, m->topic, m->topic->generation, m->partition, m->offset};
+
+    m->delivery =
+        hub_find_delivery(&m->topic->shard->deliveries, hub_delivery_key(&like), &like);
 }
 
 /* False: there is no copy yet, and the client waits for its memory. */
@@ -304,6 +334,8 @@ static bool hub_copy_record(struct hub_match *m, struct mqtt_client *c)
         m->delivery->generation = m->topic->generation;
         m->delivery->partition = m->partition;
         m->delivery->offset = m->offset;
+        shared_bytes_index(m->delivery->bytes.buf, &c->shard->deliveries,
+                           hub_delivery_key(m->delivery));
         memory_hold_set(node_memory(c->node), &hold, 0);
     }
     if (m->delivery != NULL)

@@ -96,7 +96,8 @@ void mqtt_release(struct node *n)
     for (size_t i = 0; (c = map_next(&s->clients, &i)) != NULL;)
         mqtt_client_free(c);
     mqtt_hub_release(s);
-    CHECK(s->retained.count == 0);
+    CHECK(s->retained.count == 0 && s->deliveries.count == 0);
+    map_release(&s->deliveries);
     map_release(&s->retained);
     timer_stop(n, &s->tick);
     timer_stop(n, &s->refresh);

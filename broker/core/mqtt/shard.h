@@ -26,6 +26,7 @@ struct mqtt_shard {
     STAILQ_HEAD(, mqtt_client) served; /* by the present fetch */
     struct memory_hold queues;         /* of all outboxes, without their messages */
     struct map retained;               /* buffers of retained deliveries, by name */
+    struct map deliveries;             /* those of the others, by their record */
 
     struct writer output, properties; /* scratch */
     struct timer tick, refresh;

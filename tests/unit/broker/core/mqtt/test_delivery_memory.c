@@ -61,6 +61,21 @@ START_TEST(large_messages_wait_for_memory_and_small_ones_do_not)
 }
 END_TEST
 
+START_TEST(a_client_that_catches_up_shares_the_copy_of_another)
+{
+    struct device *slow = cluster_subscribe(CONNECT("a"), "t", 1);
+    struct device *late = cluster_subscribe(CONNECT("b", .expiry_s = HOUR_S), "t", 1);
+
+    slow->is_blocked = late->is_blocked = true;
+    STORE("t", text_of_length(LARGE), .qos = 1);
+    late = OPEN("b", .expiry_s = HOUR_S);
+    late->is_blocked = true;
+    cluster_pass_ms(500);
+    ck_assert_uint_eq(slow->client->outbox.count + late->client->outbox.count, 2);
+    ck_assert_uint_eq(cluster_delivery_bytes() / LARGE, 1);
+}
+END_TEST
+
 START_TEST(only_a_page_with_a_large_message_waits)
 {
     struct device *a = CONNECT("a"), *b = CONNECT("b");
@@ -209,6 +224,7 @@ void add_tests(TCase *tc)
     tcase_add_checked_fixture(tc, cluster_setup, delivery_teardown);
     tcase_add_test(tc, a_blocked_client_gives_its_queue_back_and_reads_it_again);
     tcase_add_test(tc, large_messages_wait_for_memory_and_small_ones_do_not);
+    tcase_add_test(tc, a_client_that_catches_up_shares_the_copy_of_another);
     tcase_add_test(tc, only_a_page_with_a_large_message_waits);
     tcase_add_loop_test(tc, a_large_message_needs_memory_to_be_sent_again, 0, 2);
     tcase_add_test(tc, clients_share_a_large_retained_message_until_it_is_sent);
