@@ -126,7 +126,8 @@ static const char *operators_hand_over(void *ctx, const struct handover *h)
 
     if (b->stage != SERVING && b->stage != LEAVING)
         return stage_reasons[b->stage];
-    if (!memory_room(b->budget.memory, MEMORY_CONNECTIONS))
+    budget_sample(&b->budget, clock_now().mono_ms);
+    if (!budget_admit_connection(&b->budget))
         return MEMORY_REFUSAL;
     if (atomic_fetch_add(&b->total, 1) >=
         listener_clients_max(b->config, b->secret.len > 0)) {

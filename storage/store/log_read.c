@@ -712,9 +712,9 @@ static void read_piece(struct cold *c, size_t wish)
     buf_unref(c->piece);
     c->iov.iov_len = (size_t)(end - c->at);
     /* An answer keeps the whole buffer, but is accounted by its length. */
-    if (c->iov.iov_len > COLD_MAX / 2)
+    if (c->iov.iov_len > (size_t)COLD_MAX / 8 * 7)
         pool = s->large_pieces;
-    else if (c->iov.iov_len > COLD_SMALL / 2)
+    else if (c->iov.iov_len > (size_t)COLD_SMALL / 8 * 7)
         pool = s->small_pieces;
     c->piece = &hot_buffer_new(pool, c->iov.iov_len)->buf;
     c->wait.ready = on_ready;

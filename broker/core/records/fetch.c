@@ -8,7 +8,7 @@
 #include "proto/base/threshold.h"
 
 THRESHOLD(PARKED_MAX, 20000, 8);
-THRESHOLD(RESERVE_LEAST, 32 * 1024, 64); /* fits the small lane of the account */
+THRESHOLD(RESERVE_LEAST, 64 * 1024, 64); /* the smallest cold read; in the small lane */
 
 enum { WAIT_MAX_MS = 3600000 };
 /* Places beyond PARKED_MAX that only replicas may take. A follower whose fetch does not

@@ -154,9 +154,9 @@ int listener_low_water_mark(struct memory_account *memory)
 
 /* Version 2 of control groups counts the sockets' buffers against the memory limit. What
  * is on its way to the client is not limited, so distant consumers stay fast. */
-static void listener_limit_buffers(const struct listener *l, int fd)
+void listener_limit_buffers(struct memory_account *memory, int fd)
 {
-    const int unsent = listener_low_water_mark(l->o.memory), received = unsent / 2;
+    const int unsent = listener_low_water_mark(memory), received = unsent / 2;
 
     if (unsent == 0)
         return;
@@ -210,7 +210,7 @@ static void on_ready(evutil_socket_t listening, short what, void *arg)
         format_peer(&peer, host, sizeof host);
         if (!is_welcome(l, fd, host))
             continue;
-        listener_limit_buffers(l, fd);
+        listener_limit_buffers(l->o.memory, fd);
         l->o.accepted(l->o.ctx, fd, host);
     }
 }

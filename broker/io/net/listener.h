@@ -52,5 +52,7 @@ struct listener_options {
 struct listener *listener_new(const struct listener_options *o);
 void listener_free(struct listener *l); /* NULL is fine */
 
+/* Gives a socket the buffer sizes of accepted ones. */
+void listener_limit_buffers(struct memory_account *memory, int fd);
 /* TCP_NOTSENT_LOWAT of accepted sockets; 0: the system's default. */
 int listener_low_water_mark(struct memory_account *memory);

@@ -3,6 +3,7 @@
 
 #include "broker/core/settings/config.h"
 #include "broker/io/net/certificates.h"
+#include "broker/io/net/listener.h"
 #include "broker/io/sys/log_sink.h"
 #include "proto/base/check.h"
 #include "proto/base/memory.h"
@@ -163,6 +164,8 @@ static bool try_address(struct link *l, unsigned i)
     if (l->fd < 0)
         return false;
     setsockopt(l->fd, IPPROTO_TCP, TCP_NODELAY, &one, sizeof one);
+    if (l->lane == LANE_RELAY_FETCH) /* its input grows with the number of clients */
+        listener_limit_buffers(l->peers->o.memory, l->fd);
     event_assign(&l->read, l->peers->o.base, l->fd, EV_READ | EV_PERSIST, on_readable, l);
     event_assign(&l->write, l->peers->o.base, l->fd, EV_WRITE, on_writable, l);
     if (connect(l->fd, a, l->addresses.len[i]) != 0 && errno != EINPROGRESS)

@@ -18,6 +18,8 @@
 #include <unistd.h>
 
 enum {
+    SOCKET_BYTES = 4096, /* the kernel's socket, inode, file and epoll entry */
+    CLIENT_BYTES = SOCKET_BYTES + 1024, /* with its struct connection */
     STACK_BYTES = 1024 * 1024,
     PROGRAM_BYTES = 32 * 1024 * 1024, /* of the address space: code and libraries */
     TRIM_MS = 1000,
@@ -208,8 +210,19 @@ void budget_sample(struct budget *b, int64_t now_ms)
     b->sampled_ms = now_ms;
     memory_charge(b->memory, MEMORY_RECORDS, &b->record_bytes, hot_buffers_allocated());
     memory_charge(b->memory, MEMORY_TLS, &b->tls_bytes, atomic_load(&tls_bytes));
-    b->process = budget_anonymous_bytes(b) + (uint64_t)*b->sockets * BUDGET_SOCKET_BYTES;
+    /* Also those that no shard has taken over yet. */
+    memory_charge(b->memory, MEMORY_CONNECTIONS, &b->client_bytes,
+                  (size_t)*b->sockets * CLIENT_BYTES);
+    b->process = budget_anonymous_bytes(b) + (uint64_t)*b->sockets * SOCKET_BYTES;
     memory_sample(b->memory, b->process);
     b->is_sampling = false;
     budget_trim_heap(b, now_ms);
+}
+
+bool budget_admit_connection(struct budget *b)
+{
+    if (memory_room(b->memory, MEMORY_CONNECTIONS) > 0)
+        return true;
+    memory_note_refusal(b->memory, MEMORY_CONNECTIONS);
+    return false;
 }

@@ -12,7 +12,6 @@
 enum {
     BUDGET_LIMIT_MIN = 32 * 1024 * 1024, /* and as much for each shard by default */
     BUDGET_SAMPLE_MS = 10,
-    BUDGET_SOCKET_BYTES = 4096, /* the kernel's socket, inode, file and epoll entry */
 };
 
 struct budget {
@@ -21,8 +20,8 @@ struct budget {
     int statm_fd; /* -1: there is no /proc */
     _Atomic int64_t sampled_ms, trimmed_ms;
     atomic_bool is_sampling;
-    _Atomic uint64_t process;       /* the newest sample */
-    size_t record_bytes, tls_bytes; /* as charged */
+    _Atomic uint64_t process;                     /* the newest sample */
+    size_t record_bytes, tls_bytes, client_bytes; /* as charged */
 };
 
 /* memory.limit, or else what the machine, the control group and the process' limits
@@ -41,3 +40,5 @@ void budget_open(struct budget *b, struct memory_plan plan, const atomic_uint *s
 void budget_close(struct budget *b);
 /* From any thread: updates the budget, unless that was done within BUDGET_SAMPLE_MS. */
 void budget_sample(struct budget *b, int64_t now_ms);
+/* False if there is no room for another, which is noted. */
+bool budget_admit_connection(struct budget *b);

@@ -145,7 +145,6 @@ static void on_event(evutil_socket_t fd, short what, void *arg)
 void connection_join(struct connections *s, struct connection *c)
 {
     c->set = s;
-    connection_memory_join(c);
     event_assign(&c->read, s->o.base, c->fd, EV_READ | EV_PERSIST, on_event, c);
     event_assign(&c->write, s->o.base, c->fd, EV_WRITE, on_event, c);
     event_add(&c->read, NULL);
@@ -194,6 +193,8 @@ struct connection *connection_new(struct connections *s, int fd, const char *hos
     c->door = door;
     c->chunk_bytes = CHUNK_SMALL;
     c->peer = -1;
+    c->output.kind = MEMORY_OUTPUT;
+    c->unqueued.lane = MEMORY_UNQUEUED;
     c->client_id = "";
     c->opened_ms = c->traffic_ms = s->now.mono_ms;
     snprintf(c->host, sizeof c->host, "%s", host);

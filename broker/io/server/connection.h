@@ -101,7 +101,7 @@ struct connections {
     struct memory_account *account;   /* of o.budget */
     struct memory_shard *memory;
     struct memory_hold chunk_waste;
-    size_t client_bytes, socket_bytes; /* as charged */
+    size_t socket_bytes;     /* as charged */
     size_t socket_unsent;    /* of all clients, as last measured, and written since */
     size_t surplus_accepted; /* connections beyond the budget, ever */
     int64_t measured_ms;     /* when their socket buffers were last measured */

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "broker/io/server/connection_memory.h"
 
-#include "broker/core/node/node.h"
+#include "broker/core/shard/metrics.h"
 #include "broker/io/server/client_close.h"
 #include "broker/io/server/connection_inner.h"
 #include "broker/io/server/socket_budget.h"
@@ -12,7 +12,6 @@
 #include <sys/socket.h>
 
 enum {
-    CLIENT_BYTES = sizeof(struct connection) + BUDGET_SOCKET_BYTES,
     /* Of the limit. Many prefixes must fit beside the largest request. */
     PREFIX_PART = 2048,
     SURPLUS_CONNECTIONS = 128, /* of a broker; up to twice as many are kept */
@@ -33,8 +32,10 @@ void connection_account(struct connection *c)
     const size_t all =
         input + output + (c->in != NULL && !c->reserves_whole ? c->in->capacity : 0);
 
+    if (connection_never_waits(c) && c->output.kind != MEMORY_WORK)
+        output = 0;
     if (connection_never_waits(c))
-        input = output = 0;
+        input = 0;
     else if (c->waiting_calls > 0)
         input -= amount_min(c->calls_cost, MEMORY_SMALL_BYTES);
     memory_hold_set(c->set->memory, &c->input, input);
@@ -42,25 +43,11 @@ void connection_account(struct connection *c)
     memory_hold_set(c->set->memory, &c->unqueued, all - input - output);
 }
 
-void connection_memory_join(struct connection *c)
-{
-    struct connections *s = c->set;
-
-    c->output.kind = MEMORY_OUTPUT;
-    c->unqueued.lane = MEMORY_UNQUEUED;
-    memory_charge(s->account, MEMORY_CONNECTIONS, &s->client_bytes,
-                  s->client_bytes + CLIENT_BYTES);
-}
-
 void connection_memory_leave(struct connection *c)
 {
-    struct connections *s = c->set;
-
     connection_return_input(c);
     connection_account(c);
-    memory_hold_set(s->memory, &c->unqueued, 0);
-    memory_charge(s->account, MEMORY_CONNECTIONS, &s->client_bytes,
-                  s->client_bytes - CLIENT_BYTES);
+    memory_hold_set(c->set->memory, &c->unqueued, 0);
 }
 
 void connection_memory_admit(struct connection *c)
@@ -70,11 +57,8 @@ void connection_memory_admit(struct connection *c)
     struct connection *previous;
     size_t kept = 0;
 
-    c->is_beyond_budget = memory_room(s->account, MEMORY_CONNECTIONS) == 0;
-    if (!c->is_beyond_budget)
-        return;
-    memory_note_refusal(s->account, MEMORY_CONNECTIONS);
-    if (++s->surplus_accepted % most != 0)
+    c->is_beyond_budget = !budget_admit_connection(s->o.budget);
+    if (!c->is_beyond_budget || ++s->surplus_accepted % most != 0)
         return;
     for (; c != NULL; c = previous) {
         previous = TAILQ_PREV(c, connection_list, all_link);
@@ -327,7 +311,8 @@ static void connections_close_stalled(struct connections *s, int64_t before_ms)
 
     if (wanted[MEMORY_INPUT] + wanted[MEMORY_OUTPUT] == 0)
         return;
-    stalled = must_alloc((s->client_bytes / CLIENT_BYTES + 1) * sizeof *stalled);
+    stalled =
+        must_alloc((metric_get(s->o.metrics, METRIC_CONNECTIONS) + 1) * sizeof *stalled);
     TAILQ_FOREACH (c, &s->all, all_link) {
         if (c->peer >= 0 || c->state == CONNECTION_GONE)
             continue;

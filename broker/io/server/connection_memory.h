@@ -6,7 +6,8 @@
  *
  * What only waits must not fill a lane, so it is MEMORY_UNQUEUED: the beginning of a
  * request, and reads that wait for records or for memory. So is all of other brokers, and
- * of clients before their login, which may be brokers. Neither ever waits. */
+ * of clients before their login, which may be brokers. Neither ever waits. But responses
+ * to relayed requests stay MEMORY_WORK until they are sent, so further reads wait. */
 #pragma once
 
 #include "broker/io/server/connection.h"
@@ -18,7 +19,6 @@ enum {
 
 /* Updates its holds after any change. */
 void connection_account(struct connection *c);
-void connection_memory_join(struct connection *c);
 /* Returns everything but the memory of its calls. */
 void connection_memory_leave(struct connection *c);
 /* A new connection without room is kept to tell its client why it is refused, or to find

@@ -309,6 +309,8 @@ static void ask(struct connection *c, const struct frame *f, struct input in)
         put_error(c, f, STATUS_ILLEGAL_SASL_STATE, NULL);
         return;
     }
+    if (row->api == RPC_RELAY && c->peer >= 0 && c->output.bytes == 0)
+        c->output.kind = MEMORY_WORK; /* connection_memory.h */
     call = connection_call(c);
     r = &call->request;
     arena_init(&r->arena, connection_arena_bytes(

@@ -160,7 +160,6 @@ void scene_stop(struct scene *t)
     connections_run(&t->set, t->now);
     ck_assert_uint_eq(scene_memory(t), 0);
     ck_assert_uint_eq(atomic_load(&t->total), 0);
-    ck_assert_uint_eq(memory_used(t->set.account, MEMORY_CONNECTIONS), 0);
     connections_release(&t->set);
     budget_close(&t->budget);
     logins_free(t->set.o.logins);
