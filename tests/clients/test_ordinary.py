@@ -325,7 +325,8 @@ class TooLittleMemory(LimitedBroker):
         program, = self.send_backlogs(["franz-go"], 50_000)
         program.finish(status=1)
         self.assertIn("MESSAGE_TOO_LARGE", program.log.read_text())
-        self.assertEqual(self.node.events("connection.refused"), [])
+        self.assertEqual({event["message"] for event in self.node.events("connection.refused")},
+                         {"a request is larger than what memory.limit allows"})
         until(lambda: self.node.metrics()['leat_problems{kind="memory_full"}'])
 
     def test_franz_go_with_128_mib(self):

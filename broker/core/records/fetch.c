@@ -172,7 +172,7 @@ static void fetch_on_memory(struct memory_wait *w)
     struct fetch *f = container_of(w, struct fetch, wait);
 
     MARK("an internal fetch waits for memory");
-    f->allowance.bytes = w->bytes;
+    f->allowance.bytes = amount_min(w->bytes, w->most);
     if (w->bytes == 0 && !f->node->stopping) /* HTTP would report the end of the topic */
         fetch_refuse(f, STATUS_REQUEST_TIMED_OUT);
     else
@@ -199,10 +199,11 @@ static bool fetch_reserve(struct fetch *f, size_t least, size_t most)
         return n->o.wire->allow == NULL || a->request == NULL ||
                n->o.wire->allow(n->o.wire, a);
     memory_hold_set(node_memory(n), &f->hold, 0);
-    f->wait = (struct memory_wait){&f->hold, least, most, .ready = fetch_on_memory};
+    f->wait = (struct memory_wait){&f->hold, amount_max(least, RESERVE_LEAST), most,
+                                   .ready = fetch_on_memory};
     if (most > 0 && !memory_reserve(node_memory(n), &f->wait, n->now.mono_ms))
         return false;
-    a->bytes = f->hold.bytes;
+    a->bytes = amount_min(f->hold.bytes, most);
     return true;
 }
 

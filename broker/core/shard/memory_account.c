@@ -343,12 +343,14 @@ static bool memory_fits(const struct memory_account *a, const struct memory_view
                         const struct memory_wait *w)
 {
     const size_t held = v->lanes[w->hold->kind][w->lane];
+    /* Work memory turns over faster than a sample shows what the heap keeps of it. */
+    const size_t weight = w->hold->kind == MEMORY_WORK ? 4 : 1;
 
     if (w->hold->kind == MEMORY_REPLICATION && held == 0)
         return true;
     if (a->is_exhausted && (w->hold->kind != MEMORY_INPUT || w->lane != MEMORY_SMALL))
         return false;
-    if (held + 2 * w->least <= v->usable && w->least <= v->allowed)
+    if (weight * held + 2 * w->least <= v->usable && w->least <= v->allowed)
         return true;
     if (w->lane == MEMORY_HUGE)
         return held == 0 && (amount_min(w->least, v->item_max) <= v->free || PLANT(74));

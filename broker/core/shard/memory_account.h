@@ -9,8 +9,8 @@
  *    the limit, and each part at least 1/16. Beyond that they are refused. Their owners
  *    first drop what is idle or can be rebuilt.
  * 3. Buffers wait instead. Each class has four FIFO lanes, by the size of items. A lane
- *    holds at most as much as remains free, and all together memory.requests. Small and
- *    medium lanes also have a guaranteed part, which needs no lock.
+ *    holds at most as much as remains free (work: a quarter of that), and all together
+ *    memory.requests. Small and medium lanes have a guaranteed part, which needs no lock.
  * 4. An empty lane gets its first item. A huge one has to fit, and until it does, other
  *    lanes treat its size as taken; except in replication, for which the memory may be
  *    waiting. There is one maximum size: memory_item_max.

@@ -117,6 +117,7 @@ START_TEST(a_lane_holds_as_much_as_stays_free)
     ck_assert_uint_eq(fill(MEMORY_INPUT, 2 * MIB), FREE_MIB / 8);
     ck_assert_uint_eq(memory_wanted(account, MEMORY_INPUT), 2 * MIB);
     ck_assert_uint_eq(memory_wanted(account, MEMORY_WORK), 0);
+    ck_assert_uint_eq(fill(MEMORY_WORK, 2 * MIB), FREE_MIB / 4 / 5 / 2);
 }
 END_TEST
 
