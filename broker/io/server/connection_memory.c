@@ -102,11 +102,17 @@ struct input_wait {
     struct connection *connection;
 };
 
+/* HTTP and MQTT copy a request into batches. */
+static size_t connection_request_cost(const struct connection *c)
+{
+    return c->protocol->start != NULL ? 2 * c->in_whole : c->in_whole;
+}
+
 static void connection_take_input_grant(struct connection *c, struct memory_wait w)
 {
     connection_return_input(c);
-    c->input_reserved = w.bytes;
     c->reserves_whole = w.bytes > 0 && w.most == 0;
+    c->input_reserved = c->reserves_whole ? connection_request_cost(c) : w.bytes;
 }
 
 /* After an expired wait it asks again. But a huge request has no guaranteed part, and
@@ -142,11 +148,9 @@ static void connection_ask_for_input(struct connection *c, size_t have, size_t r
                             .ready = connection_on_input_ready};
 
     if (rest > 0 && have >= prefix_max) {
-        /* HTTP and MQTT copy it into batches. A lane's margin covers medium copies. */
-        const bool has_copy =
-            c->protocol->start != NULL && c->in_whole > MEMORY_MEDIUM_BYTES;
-
-        w.least = has_copy ? 2 * c->in_whole : c->in_whole;
+        /* A medium request keeps its lane: its copy is charged with the grant. */
+        w.least =
+            c->in_whole > MEMORY_MEDIUM_BYTES ? connection_request_cost(c) : c->in_whole;
         w.most = 0;
     }
     if (memory_reserve_now(s->memory, &w)) {

@@ -344,7 +344,7 @@ static unsigned fetch_within_grant(const struct ask_fetch *q)
         served |= (unsigned)(a->topics[0]->partitions[p]->batch_bytes > 0) << p;
     }
     ck_assert_uint_gt(bytes, 0);
-    ck_assert_uint_eq(granted_bytes, bytes > 32768 ? bytes : 32768);
+    ck_assert_uint_eq(granted_bytes, bytes > 65536 ? bytes : 65536);
     return served;
 }
 
