@@ -11,7 +11,8 @@ enum {
     LIMIT_MAX = 10000,
     WAIT_MAX_MS = 30000,
     FETCH_WAIT_MIN_MS = 20,
-    ROUNDS_MAX = 8, /* once there are records */
+    PAGE_MEMORY_MS = 60000, /* beyond the deadline, it asks for memory again */
+    ROUNDS_MAX = 8,         /* once there are records */
 };
 
 struct page {
@@ -179,7 +180,11 @@ static void page_fetched(struct reading *r, enum status status)
         else
             page_respond(r);
     } else if (page->error) {
-        if (route_may_retry(r->call->gateway.carrier, page->error, page->deadline_ms))
+        const bool lacks_memory = page->error == STATUS_REQUEST_TIMED_OUT &&
+                                  r->allowance.bytes < r->allowance.least;
+
+        if (route_may_retry(r->call->gateway.carrier, page->error,
+                            page->deadline_ms + (lacks_memory ? PAGE_MEMORY_MS : 0)))
             reading_resume_later(r);
         else
             rest_fail_status(

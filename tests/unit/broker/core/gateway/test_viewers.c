@@ -290,7 +290,7 @@ START_TEST(a_live_or_resumed_stream_of_small_batches_does_not_wait_for_memory)
 }
 END_TEST
 
-START_TEST(after_an_expired_wait_a_stream_asks_again_and_a_page_fails)
+START_TEST(after_an_expired_wait_readers_ask_again_and_pages_for_a_minute)
 {
     enum { RECORDS = 8000 }; /* about 150 KB */
 
@@ -299,12 +299,12 @@ START_TEST(after_an_expired_wait_a_stream_asks_again_and_a_page_fails)
     fleet_produce(f, 2, "t", RECORDS);
     reopen_with_short_memory(_i ? "offset=1&limit=1" : "offset=1");
     ck_assert_uint_gt(waiting_claim->least, 10 * (size_t)RECORDS);
-    pass_ms(MEMORY_WAIT_MS);
+    pass_ms(MEMORY_WAIT_MS + (_i == 2 ? 60000 : 0));
     node_of(0)->o.wire->allow = NULL;
     waiting_claim->bytes = 0;
     waiting_claim->ready(waiting_claim);
     pass_ms(300);
-    ck_assert_int_eq(viewers[0].rest.status, _i ? 503 : 200);
+    ck_assert_int_eq(viewers[0].rest.status, _i == 2 ? 503 : 200);
     ck_assert_uint_eq(count_in(&viewers[0], "\"offset\":"), _i ? 0 : RECORDS);
 }
 END_TEST
@@ -320,6 +320,6 @@ void add_tests(TCase *tc)
     tcase_add_test(tc, a_stream_reads_only_its_share);
     tcase_add_loop_test(
         tc, a_live_or_resumed_stream_of_small_batches_does_not_wait_for_memory, 0, 2);
-    tcase_add_loop_test(tc, after_an_expired_wait_a_stream_asks_again_and_a_page_fails, 0,
-                        2);
+    tcase_add_loop_test(
+        tc, after_an_expired_wait_readers_ask_again_and_pages_for_a_minute, 0, 3);
 }
