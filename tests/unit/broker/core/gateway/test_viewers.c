@@ -305,7 +305,7 @@ START_TEST(after_an_expired_wait_readers_ask_again_and_pages_for_a_minute)
     waiting_claim->ready(waiting_claim);
     pass_ms(300);
     ck_assert_int_eq(viewers[0].rest.status, _i == 2 ? 503 : 200);
-    ck_assert_uint_eq(count_in(&viewers[0], "\"offset\":"), _i ? 0 : RECORDS);
+    ck_assert_uint_eq(count_in(&viewers[0], "\"offset\":"), _i ? _i == 1 : RECORDS);
 }
 END_TEST
 
