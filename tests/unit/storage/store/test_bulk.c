@@ -502,6 +502,24 @@ START_TEST(unwritten_batches_stop_counting_when_they_are_truncated_or_deleted)
 }
 END_TEST
 
+START_TEST(a_large_buffer_is_not_kept_for_the_next_batch)
+{
+    struct scene s;
+
+    begin(&s, 1);
+    s.config.segment_bytes = 16 << 20;
+    scene_restart(&s);
+    scene_append(&s, 0, 1, RECORD);
+    pass_time(&s, 12);
+    scene_append(&s, 0, 1500, RECORD);
+    ck_assert_uint_gt(s.store->loose_bytes, 2 << 20);
+    ck_assert_ptr_null(s.store->loose_filling);
+    scene_settle(&s);
+    scene_verify(&s, 0);
+    scene_end(&s);
+}
+END_TEST
+
 void add_tests(TCase *tc)
 {
     tcase_add_loop_test(
@@ -524,4 +542,5 @@ void add_tests(TCase *tc)
     tcase_add_test(tc, large_batches_are_aligned_in_memory_as_in_their_file);
     tcase_add_loop_test(
         tc, unwritten_batches_stop_counting_when_they_are_truncated_or_deleted, 0, 2);
+    tcase_add_test(tc, a_large_buffer_is_not_kept_for_the_next_batch);
 }

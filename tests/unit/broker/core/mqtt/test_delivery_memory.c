@@ -2,6 +2,7 @@
  *
  * Deliveries while memory is short (broker/core/mqtt/README.md, "Memory of deliveries").
  */
+#include "broker/core/gateway/shared_bytes.h"
 #include "broker/core/mqtt/client_inner.h"
 #include "tests/unit/broker/core/mqtt/cluster.h"
 
@@ -219,6 +220,16 @@ START_TEST(a_message_above_the_maximum_is_an_error_and_a_noted_refusal)
 }
 END_TEST
 
+START_TEST(a_delivery_is_not_counted_again_by_connections)
+{
+    const struct mqtt_content content = {.message.topic = bytes_of("t")};
+    struct mqtt_delivery *d = mqtt_delivery_new(cluster_node(GATEWAY), &content);
+
+    ck_assert(shared_bytes_has(&d->bytes));
+    mqtt_delivery_unref(d);
+}
+END_TEST
+
 void add_tests(TCase *tc)
 {
     tcase_add_checked_fixture(tc, cluster_setup, delivery_teardown);
@@ -236,4 +247,5 @@ void add_tests(TCase *tc)
     tcase_add_test(tc,
                    unacknowledged_names_close_a_client_only_while_their_memory_is_wanted);
     tcase_add_test(tc, a_message_above_the_maximum_is_an_error_and_a_noted_refusal);
+    tcase_add_test(tc, a_delivery_is_not_counted_again_by_connections);
 }

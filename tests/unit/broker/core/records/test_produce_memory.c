@@ -167,6 +167,18 @@ START_TEST(many_clients_take_turns_to_decompress)
 }
 END_TEST
 
+START_TEST(a_compacted_batch_may_decompress_to_a_sixteenth)
+{
+    const struct ask_batch batch = {
+        .records = 20 + _i, .bytes = 100000, .codec = CODEC_SNAPPY};
+
+    ask_create_with(w, "c", "cleanup.policy", "compact");
+    fake_wire_run(w);
+    ask_produce(w, &(struct ask_produce){"c", .acks = -1, .batches = &batch, .count = 1});
+    ck_assert_int_eq(result(0)->error == STATUS_MESSAGE_TOO_LARGE, _i);
+}
+END_TEST
+
 void add_tests(TCase *tc)
 {
     tcase_add_checked_fixture(tc, setup, teardown);
@@ -175,4 +187,5 @@ void add_tests(TCase *tc)
     tcase_add_loop_test(tc, only_a_batch_that_cannot_fit_is_refused, 0, 4);
     tcase_add_loop_test(tc, a_wait_for_a_window_is_granted_or_expires, 0, 2);
     tcase_add_test(tc, many_clients_take_turns_to_decompress);
+    tcase_add_loop_test(tc, a_compacted_batch_may_decompress_to_a_sixteenth, 0, 2);
 }
