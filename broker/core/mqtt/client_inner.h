@@ -92,7 +92,7 @@ struct mqtt_outbox {
     size_t open_count, open_capacity;
     size_t missing; /* open ones whose records have to be read again */
     uint16_t last_id, receive_max;
-    size_t refused_bytes; /* nothing is read again until it has room for so many */
+    size_t refused_bytes; /* the room that the queue needs before the next scan */
     bool is_too_large; /* its next message, for memory.limit: the next tick closes it */
     struct memory_wait wait;
     struct memory_hold grant; /* of `wait`, until the message has been read again */

@@ -267,8 +267,8 @@ struct call *connection_call(struct connection *c);
 void connection_ask(struct connection *c, struct call *call, size_t message_bytes);
 /* The same for one that the node is not asked: it ends in connection_answer, too. */
 void connection_keep(struct connection *c, struct call *call, size_t message_bytes);
-/* The call has no end, so it must not take memory from other requests. The budget finds
- * it in MEMORY_OTHER. */
+/* The call has no end, so it must not take memory from other requests. Its reader counts
+ * it in MEMORY_READERS. */
 void connection_keep_stream(struct connection *c, struct call *call);
 /* Start a kept call at once, whatever the quotas say. */
 void connection_dispatch(struct connection *c, struct call *call);

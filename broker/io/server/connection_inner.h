@@ -25,7 +25,7 @@ bool connection_is_full(const struct connection *c);
 void connection_pause(struct connection *c);
 void connection_resume(struct connection *c);
 void connection_make_runnable(struct connection *c);
-/* A transfer of so many bytes shortens the stall that began at `*since_ms`, if any. */
+/* A transfer of `bytes` shortens the stall that began at `*since_ms`, if any. */
 void connection_note_progress(const struct connection *c, int64_t *since_ms,
                               size_t bytes);
 /* Send, and draw the conclusions: may close it and, with nothing at the node, free it. */

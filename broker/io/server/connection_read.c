@@ -3,7 +3,7 @@
  * From socket to messages. Connections that have nothing half-received share one chunk of
  * their shard, one after the other; whoever is left with the beginning of a message keeps
  * it, in memory that never exceeds twice what has arrived (or what an earlier message of
- * the same connection needed). */
+ * the same connection needed), until the whole message is reserved. */
 #include "broker/io/server/connection_inner.h"
 #include "broker/io/server/connection_memory.h"
 

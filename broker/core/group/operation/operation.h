@@ -71,7 +71,7 @@ void operation_propose_only(struct coordinator *c, struct records *records);
 /* Append the records, which are released, and go on with `then` once they are applied. */
 void operation_propose(struct operation *op, struct records *records,
                        operation_step *then);
-/* Whether `count` records of so many bytes may be proposed (machine_limits.h), and have
+/* Whether `count` records of `bytes` in all may be proposed (machine_limits.h), and have
  * memory. If not, the operation has been refused and is gone. */
 bool operation_admit(struct operation *op, size_t count, uint64_t bytes,
                      enum machine_growth growth);
