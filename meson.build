@@ -50,7 +50,7 @@ codecs = [
   dependency('liblz4'), dependency('zlib'), dependency('libzstd'),
 ]
 
-# Includes are written from the root of the tree: "storage/store/log.h".
+# Includes are written from the root of the tree: "storage/store/log/log.h".
 root = include_directories('.')
 
 subdir('proto')

@@ -6,7 +6,7 @@
 
 #include "proto/base/check.h"
 #include "proto/base/memory.h"
-#include "storage/store/quarantine.h"
+#include "storage/store/deletion/quarantine.h"
 
 #include <inttypes.h>
 

@@ -8,7 +8,7 @@
  * tracked in memory and becomes the new checkpoint at the end. */
 #pragma once
 
-#include "storage/store/checkpoint_copy.h"
+#include "storage/store/flush/checkpoint_copy.h"
 #include "storage/disk/disk.h"
 #include "storage/store/store.h"
 

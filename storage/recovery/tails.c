@@ -4,7 +4,7 @@
  * most. Of a log that it does not know, because a damaged one was passed over, the files
  * do: to say that nothing is left of it would let a shorter log lead. */
 #include "proto/base/memory.h"
-#include "storage/store/checkpoint.h"
+#include "storage/store/flush/checkpoint.h"
 #include "storage/segment/paths.h"
 #include "storage/segment/scan.h"
 #include "storage/store/store.h"

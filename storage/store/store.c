@@ -4,9 +4,9 @@
 #include "proto/base/check.h"
 #include "proto/base/memory.h"
 #include "proto/base/threshold.h"
-#include "storage/store/backlog.h"
-#include "storage/store/bulk.h"
-#include "storage/store/producer_budget.h"
+#include "storage/store/flush/backlog.h"
+#include "storage/store/flush/bulk.h"
+#include "storage/store/producers/producer_budget.h"
 
 #include <inttypes.h>
 #include <stdio.h>

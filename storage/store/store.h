@@ -18,7 +18,7 @@
 #include "storage/segment/cleanup.h"
 #include "storage/segment/clock_steps.h"
 #include "storage/segment/deletion.h"
-#include "storage/store/log.h"
+#include "storage/store/log/log.h"
 
 struct store;
 

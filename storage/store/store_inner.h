@@ -5,13 +5,13 @@
  * durable (tell the owner), flushed (hot batches may go) and evicted (they are gone). */
 #pragma once
 
-#include "storage/store/aborted_index.h"
-#include "storage/store/checkpoint_copy.h"
-#include "storage/store/compactor.h"
-#include "storage/store/log_inner.h"
+#include "storage/store/producers/aborted_index.h"
+#include "storage/store/flush/checkpoint_copy.h"
+#include "storage/store/compaction/compactor.h"
+#include "storage/store/log/log_inner.h"
 #include "storage/segment/piece.h"
-#include "storage/store/quarantine_inner.h"
-#include "storage/store/scrub.h"
+#include "storage/store/deletion/quarantine_inner.h"
+#include "storage/store/repair/scrub.h"
 #include "storage/store/store.h"
 
 enum { FLUSH_JOBS = 16 }; /* many small logs wait for the disk together, not in turn */

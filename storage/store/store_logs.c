@@ -3,7 +3,7 @@
  * Opens, deletes and restarts the logs of a store. */
 #include "proto/base/check.h"
 #include "proto/base/memory.h"
-#include "storage/store/log_invariant.h"
+#include "storage/store/log/log_invariant.h"
 #include "storage/store/store_inner.h"
 
 #include <stdlib.h>

@@ -9,8 +9,8 @@ folder has an uncovered line that exempt.txt does not list, or an entry there is
 
 With --test, --sim or --no-run only those are built and run, and uncovered lines do not fail:
 
-    tests/coverage/uncovered.py --test tests/unit/storage/store/test_log.c \\
-        --show storage/store/log.c"""
+    tests/coverage/uncovered.py --test tests/unit/storage/store/log/test_log.c \\
+        --show storage/store/log/log.c"""
 import argparse
 import concurrent.futures
 import json

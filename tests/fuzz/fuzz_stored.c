@@ -5,7 +5,7 @@
  * or a bug of ours could have written is read to its end. */
 #include "proto/base/check.h"
 #include "proto/base/crc32c.h"
-#include "storage/store/checkpoint.h"
+#include "storage/store/flush/checkpoint.h"
 #include "storage/segment/index.h"
 #include "storage/journal/journal_format.h"
 #include "storage/segment/paths.h"

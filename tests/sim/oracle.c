@@ -7,7 +7,7 @@
 #include "proto/base/check.h"
 #include "proto/base/memory.h"
 #include "storage/segment/paths.h"
-#include "storage/store/log_inner.h"
+#include "storage/store/log/log_inner.h"
 
 #include <inttypes.h>
 #include <stdarg.h>

@@ -6,7 +6,7 @@
 
 #include "proto/base/mark.h"
 #include "proto/base/memory.h"
-#include "storage/store/log_inner.h"
+#include "storage/store/log/log_inner.h"
 #include "tests/support/thresholds.h"
 
 #include <inttypes.h>

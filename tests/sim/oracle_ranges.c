@@ -4,7 +4,7 @@
 #include "tests/sim/oracle_inner.h"
 
 #include "storage/segment/transactions.h"
-#include "storage/store/log_inner.h"
+#include "storage/store/log/log_inner.h"
 
 #include <inttypes.h>
 #include <stdlib.h>

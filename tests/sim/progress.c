@@ -6,7 +6,7 @@
 #include "broker/core/settings/choices.h"
 #include "proto/base/check.h"
 #include "proto/base/memory.h"
-#include "storage/store/log_inner.h"
+#include "storage/store/log/log_inner.h"
 #include "tests/sim/client.h"
 #include "tests/support/thresholds.h"
 
@@ -91,15 +91,17 @@ static void progress_judge_wait(const struct broker_progress *bp, const struct d
     const struct progress *p = bp->progress;
     const uint64_t runs = now->compactions - d->stats.compactions;
     const uint64_t read = now->compaction_bytes_read - d->stats.compaction_bytes_read;
-    const uint64_t piece = thresholds_get("storage/store/compactor.c", "PIECE");
-    const uint64_t cold = thresholds_get("storage/store/log_read.c", "COLD_MAX");
+    const uint64_t piece =
+        thresholds_get("storage/store/compaction/compactor.c", "PIECE");
+    const uint64_t cold = thresholds_get("storage/store/read/log_read.c", "COLD_MAX");
     const uint64_t reads = read / (piece < cold ? piece : cold);
-    const uint64_t rate = thresholds_get("storage/store/compactor.c", "BYTES_PER_TICK");
+    const uint64_t rate =
+        thresholds_get("storage/store/compaction/compactor.c", "BYTES_PER_TICK");
     const moment op = p->swarm->disk_us * p->swarm->patience * MICROSECOND;
     const moment waited = p->world->now - d->since;
     /* A run waits for a checkpoint, which an idle store with many logs puts off. */
-    const moment idle =
-        5 * ((moment)now->logs / thresholds_get("storage/store/cycle.c", "CYCLE_LOGS"));
+    const moment idle = 5 * ((moment)now->logs /
+                             thresholds_get("storage/store/flush/cycle.c", "CYCLE_LOGS"));
     const moment most =
         (COMPACTION_SECONDS + idle + (moment)(3 * read / rate + runs)) * SECOND +
         (moment)(8 * reads + 100 * runs) * op;
@@ -207,7 +209,7 @@ static uint64_t progress_unindexed_max(const struct swarm *s, uint64_t interval,
     const uint64_t thinned =
         4 * bytes / thresholds_get("storage/segment/index.c", "INDEX_ENTRIES_MAX");
 
-    return thresholds_get("storage/store/log_load.c", "UNINDEXED_MAX") + 2 * batch +
+    return thresholds_get("storage/store/log/log_load.c", "UNINDEXED_MAX") + 2 * batch +
            INDEX_ENTRIES_UNSAVED * (thinned > interval ? thinned : interval);
 }
 

@@ -3,7 +3,7 @@
 
 #include "broker/core/quorum/quorum_inner.h"
 #include "proto/base/memory.h"
-#include "storage/store/checkpoint.h"
+#include "storage/store/flush/checkpoint.h"
 #include "storage/journal/journal_format.h"
 #include "storage/segment/paths.h"
 

@@ -559,7 +559,7 @@ static void run_draw_thresholds(const struct swarm *s)
     thresholds_draw((uint64_t)s->thresholds);
     /* A segment for each batch would make thousands of files, which the simulated disk
      * searches one by one. */
-    run_raise_threshold("storage/store/log.c", "SEGMENT_OFFSETS_MAX",
+    run_raise_threshold("storage/store/log/log.c", "SEGMENT_OFFSETS_MAX",
                         16 * (uint32_t)swarm_records(s));
 }
 

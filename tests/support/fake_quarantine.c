@@ -5,8 +5,8 @@
 #include "tests/support/fake_quarantine.h"
 
 #include "proto/base/check.h"
-#include "storage/store/quarantine.h"
-#include "storage/store/repair.h"
+#include "storage/store/deletion/quarantine.h"
+#include "storage/store/repair/repair.h"
 
 void log_report_deletion(const struct log *log, enum deletion_reason reason, int64_t from,
                          int64_t next)

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Controls the fake store's repairs (storage/store/repair.h), for all brokers of a test.
+ * Controls the fake store's repairs (storage/store/repair/repair.h), for all brokers of a
+ * test.
  */
 #pragma once
 

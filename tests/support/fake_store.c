@@ -6,7 +6,7 @@
 #include "proto/base/memory.h"
 #include "tests/support/fake_store_inner.h"
 #include "storage/recovery/store_recover.h"
-#include "storage/store/quarantine.h"
+#include "storage/store/deletion/quarantine.h"
 
 #include <stdio.h>
 #include <stdlib.h>

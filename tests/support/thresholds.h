@@ -11,8 +11,8 @@
  * them. A threshold's value depends on the seed and its own name only. */
 void thresholds_draw(uint64_t seed);
 
-/* Sets one, named as in `thresholds_set("storage/store/rewrite.c", "STAGING", 4096)`.
- * Aborts if there is no such threshold or the value is outside its range. */
+/* Sets one, named as in `thresholds_set("storage/store/compaction/rewrite.c", "STAGING",
+ * 4096)`. Aborts if there is no such threshold or the value is outside its range. */
 void thresholds_set(const char *file, const char *name, uint32_t value);
 
 /* The current value. Aborts if there is no such threshold. */

@@ -1,4 +1,4 @@
-# Mirrors the source tree: tests/unit/storage/store/test_log.c tests storage/store/log.c. Each layer's tests
+# Mirrors the source tree: tests/unit/storage/store/log/test_log.c tests storage/store/log/log.c. Each layer's tests
 # link that layer and those below, whole, so an upward call does not link. Each folder adds
 # its programs by their paths below this one.
 unit_tests = {}
@@ -18,7 +18,7 @@ expensive = [
   'broker/core/replication/test_faults.c',
   'broker/core/replication/test_snapshots.c',
   'storage/journal/test_journal_crash.c',
-  'storage/store/test_damaged_offsets.c',
+  'storage/store/repair/test_damaged_offsets.c',
 ]
 foreach path, program : unit_tests
   suites = path in threaded ? ['unit', 'threads'] : ['unit']

@@ -8,7 +8,7 @@
 #include "proto/base/check.h"
 #include "proto/base/memory.h"
 #include "proto/base/threshold.h"
-#include "storage/store/log.h"
+#include "storage/store/log/log.h"
 #include "broker/core/group/classic/requests.h"
 #include "broker/core/group/consumer/requests.h"
 #include "broker/core/group/consumer/subscription.h"

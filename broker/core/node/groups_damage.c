@@ -6,7 +6,7 @@
 #include "proto/base/mark.h"
 #include "proto/base/memory.h"
 #include "storage/machine/snapshot.h"
-#include "storage/store/quarantine.h"
+#include "storage/store/deletion/quarantine.h"
 
 #include <stdio.h>
 #include <stdlib.h>

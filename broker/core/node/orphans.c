@@ -6,7 +6,7 @@
 
 #include "proto/base/mark.h"
 #include "storage/segment/paths.h"
-#include "storage/store/quarantine.h"
+#include "storage/store/deletion/quarantine.h"
 
 #include <stdlib.h>
 #include <string.h>

@@ -13,7 +13,7 @@
 #include "proto/base/check.h"
 #include "proto/base/mark.h"
 #include "proto/base/memory.h"
-#include "storage/store/quarantine.h"
+#include "storage/store/deletion/quarantine.h"
 
 #include <stdlib.h>
 #include <string.h>

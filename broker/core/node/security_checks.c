@@ -10,7 +10,7 @@
 #include "broker/core/shard/problems.h"
 #include "proto/rpc/metadata.pb-c.h"
 #include "proto/tls/context.h"
-#include "storage/store/log.h"
+#include "storage/store/log/log.h"
 
 #include <ctype.h>
 #include <stdio.h>

@@ -10,7 +10,7 @@
 #include "proto/base/memory.h"
 #include "proto/base/threshold.h"
 #include "proto/record/iterate.h"
-#include "storage/store/quarantine.h"
+#include "storage/store/deletion/quarantine.h"
 
 #include <stdlib.h>
 #include <string.h>

@@ -59,9 +59,10 @@ struct fetch_part {
     int32_t diverging_epoch;
     int64_t diverging_end;
     int64_t snapshot_offset; /* a replica of a state machine: begin there */
-    int64_t sparse_end, buried_end, clean_end; /* of compaction (storage/store/log.h) */
-    struct horizon horizon;                    /* a replica: of all replicas */
-    struct retention_limits expired_by;        /* a replica */
+    int64_t sparse_end, buried_end,
+        clean_end;                      /* of compaction (storage/store/log/log.h) */
+    struct horizon horizon;             /* a replica: of all replicas */
+    struct retention_limits expired_by; /* a replica */
     int32_t previous_epoch;    /* a consumer: the `last_epoch` that it lacks; or 0 */
     int32_t preferred_replica; /* read there (optional_id.h); 0: here */
     struct log_read read;

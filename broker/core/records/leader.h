@@ -17,7 +17,7 @@
 
 #include "proto/base/status.h"
 #include "proto/base/time.h"
-#include "storage/store/log.h"
+#include "storage/store/log/log.h"
 
 #include <stdbool.h>
 #include <stddef.h>

@@ -16,7 +16,7 @@
 #include "proto/base/amount.h"
 #include "proto/base/check.h"
 #include "proto/base/mark.h"
-#include "storage/store/compact.h"
+#include "storage/store/compaction/compact.h"
 
 #include <string.h>
 

@@ -9,7 +9,7 @@
 #pragma once
 
 #include "broker/core/shard/node_state.h"
-#include "storage/store/log.h"
+#include "storage/store/log/log.h"
 
 struct skipped_tail;
 struct partition;

@@ -5,7 +5,7 @@
  * searched backwards; record_time.c reads the headers that are on disk only. */
 #pragma once
 
-#include "storage/store/log.h"
+#include "storage/store/log/log.h"
 
 struct tail_range {
     int64_t from, to;

@@ -8,7 +8,7 @@
 #include "broker/core/quorum/vote_file.h"
 #include "proto/base/check.h"
 #include "storage/segment/paths.h"
-#include "storage/store/quarantine.h"
+#include "storage/store/deletion/quarantine.h"
 #include "storage/machine/snapshot.h"
 #include "storage/recovery/store_recover.h"
 

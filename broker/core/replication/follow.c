@@ -14,7 +14,7 @@
 #include "proto/record/compacted_copy.h"
 #include "storage/machine/machine.h"
 #include "storage/segment/producers.h"
-#include "storage/store/quarantine.h"
+#include "storage/store/deletion/quarantine.h"
 #include "storage/segment/transactions.h"
 
 enum { ASK_AGAIN_LEAST_MS = 2, ASK_AGAIN_MOST_MS = 128, TRIM_RETRY_MS = 250 };

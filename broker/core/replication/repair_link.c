@@ -9,7 +9,7 @@
 #include "proto/base/memory.h"
 #include "proto/base/threshold.h"
 #include "storage/segment/damage.h"
-#include "storage/store/repair.h"
+#include "storage/store/repair/repair.h"
 
 #include <inttypes.h>
 #include <stdlib.h>

@@ -21,8 +21,8 @@ void repair_link_free(struct repair_link *l);
 /* Both begin an attempt unless one is under way. */
 
 /* Goes through the damaged ranges, and for each through the other replicas, until one can
- * be written in place (storage/store/repair.h). Sets `needs_copy` if a replica in sync
- * has a range that cannot, in several consecutive attempts. */
+ * be written in place (storage/store/repair/repair.h). Sets `needs_copy` if a replica in
+ * sync has a range that cannot, in several consecutive attempts. */
 void repair_link_repair(struct repair_link *l, struct partition *p);
 
 /* Reads the next piece of the leader's log, to see that it is intact wherever this one

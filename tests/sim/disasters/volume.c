@@ -3,7 +3,7 @@
 
 #include "proto/base/check.h"
 #include "storage/segment/paths.h"
-#include "storage/store/quarantine.h"
+#include "storage/store/deletion/quarantine.h"
 #include "storage/machine/snapshot.h"
 #include "storage/recovery/store_recover.h"
 

@@ -59,7 +59,7 @@ class Compilers(unittest.TestCase):
     def compiles(self, name: str, compiler: list[str], bind: pathlib.Path | None = None) -> None:
         build = self.root.sources / BUILD
         entries = json.loads((build / "compile_commands.json").read_text())
-        self.assertIn("../../storage/store/log.c", [entry["file"] for entry in entries])
+        self.assertIn("../../storage/store/log/log.c", [entry["file"] for entry in entries])
         (build / f"{name}.ninja").write_text(ninja_file(entries, name, compiler))
         # sed drops the commands: they are long, and the compiler's message names the file.
         self.root.run(f"ninja -C {BUILD} -f {name}.ninja --quiet -k 0 -j {os.cpu_count()} |"

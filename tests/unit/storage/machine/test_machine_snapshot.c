@@ -6,7 +6,7 @@
 #include "proto/base/crc32c.h"
 #include "proto/record/compress.h"
 #include "storage/segment/paths.h"
-#include "storage/store/quarantine.h"
+#include "storage/store/deletion/quarantine.h"
 #include "tests/support/suite.h"
 #include "tests/support/thresholds.h"
 

@@ -2,7 +2,7 @@
 #include "tests/unit/storage/recovery/start_scene.h"
 
 #include "proto/base/crc32c.h"
-#include "storage/store/quarantine.h"
+#include "storage/store/deletion/quarantine.h"
 #include "storage/recovery/store_recover.h"
 
 #include <check.h>

@@ -5,7 +5,7 @@
  * scene at a time. */
 #pragma once
 
-#include "storage/store/checkpoint.h"
+#include "storage/store/flush/checkpoint.h"
 #include "storage/segment/paths.h"
 #include "storage/store/store.h"
 #include "tests/support/simdisk.h"

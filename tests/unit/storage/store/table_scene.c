@@ -4,7 +4,7 @@
 #include "proto/base/check.h"
 #include "proto/base/memory.h"
 #include "proto/record/build.h"
-#include "storage/store/compact.h"
+#include "storage/store/compaction/compact.h"
 
 #include <check.h>
 #include <stdlib.h>

@@ -3,7 +3,7 @@
  * What the releases write but cannot read is read, at its real size, from a real disk.
  * The large files are sparse. */
 #include "proto/base/crc32c.h"
-#include "storage/store/checkpoint.h"
+#include "storage/store/flush/checkpoint.h"
 #include "storage/segment/damage.h"
 #include "storage/disk/disk_posix.h"
 #include "storage/machine/machine.h"

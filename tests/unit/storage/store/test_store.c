@@ -3,7 +3,7 @@
  * A store and its logs: many of them, deleted ones, a full disk, another number of shards
  * after a crash. */
 #include "proto/base/memory.h"
-#include "storage/store/checkpoint.h"
+#include "storage/store/flush/checkpoint.h"
 #include "storage/segment/paths.h"
 #include "tests/unit/storage/store/store_scene.h"
 #include "tests/support/suite.h"

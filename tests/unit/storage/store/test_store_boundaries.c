@@ -1,10 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * Boundary cases of a store and its logs that ordinary loads do not reach. */
-#include "storage/store/checkpoint.h"
+#include "storage/store/flush/checkpoint.h"
 #include "storage/segment/damage.h"
 #include "storage/segment/paths.h"
-#include "storage/store/quarantine.h"
+#include "storage/store/deletion/quarantine.h"
 #include "storage/store/store_inner.h"
 #include "tests/support/suite.h"
 #include "tests/unit/storage/store/store_scene.h"

@@ -2,7 +2,7 @@
  *
  * The store's accounting, and its order of writes when operations are slow or fail. */
 #include "proto/base/check.h"
-#include "storage/store/bulk.h"
+#include "storage/store/flush/bulk.h"
 #include "storage/journal/hot_buffer.h"
 #include "storage/store/store_inner.h"
 #include "tests/support/suite.h"

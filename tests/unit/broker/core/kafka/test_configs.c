@@ -6,7 +6,7 @@
 #include "broker/core/records/partition.h"
 #include "broker/core/records/records.h"
 #include "broker/core/shard/node_state.h"
-#include "storage/store/log_inner.h"
+#include "storage/store/log/log_inner.h"
 #include "tests/unit/broker/core/kafka/scene.h"
 #include "tests/support/suite.h"
 

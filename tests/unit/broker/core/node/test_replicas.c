@@ -4,7 +4,7 @@
 #include "broker/core/metadata/image_deletion.h"
 #include "broker/core/node/inner.h"
 #include "storage/segment/damage.h"
-#include "storage/store/log_inner.h"
+#include "storage/store/log/log_inner.h"
 #include "broker/core/shard/metrics.h"
 #include "tests/support/sim_media.h"
 #include "tests/support/suite.h"

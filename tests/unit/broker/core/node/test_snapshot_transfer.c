@@ -7,7 +7,7 @@
 #include "broker/core/quorum/quorum.h"
 #include "storage/machine/machine.h"
 #include "storage/segment/paths.h"
-#include "storage/store/quarantine.h"
+#include "storage/store/deletion/quarantine.h"
 #include "tests/support/sim_media.h"
 #include "tests/support/suite.h"
 #include "tests/unit/broker/core/cluster/calls.h"

@@ -2,7 +2,7 @@
  *
  * The fetches of a replica with 30 records, of which 10 to 19 are damaged. */
 #include "broker/core/replication/repair_link.h"
-#include "storage/store/repair.h"
+#include "storage/store/repair/repair.h"
 #include "tests/support/suite.h"
 #include "tests/unit/broker/core/records/shard_scene.h"
 
