@@ -37,6 +37,8 @@ broker_core_sources = files(
   'cluster/log_faults.c',
   'cluster/member.c',
   'cluster/operate.c',
+  'cluster/peer_watch.c',
+  'cluster/reachability.c',
   'cluster/register.c',
   'cluster/status.c',
   'cluster/upgrade.c',

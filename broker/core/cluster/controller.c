@@ -145,10 +145,19 @@ struct session *controller_session(struct controller *c, int32_t node_id)
     c->session_count++;
     c->sessions[at] = (struct session){.node_id = node_id,
                                        .heard_ms = c->now.mono_ms,
+                                       .reachable_ms = c->active_ms,
                                        .applied = -1,
                                        .left = -1,
                                        .doubted_ms = INT64_MAX};
     return &c->sessions[at];
+}
+
+const struct session *controller_find_session(const struct controller *c, int32_t node_id)
+{
+    for (size_t i = 0; i < c->session_count; i++)
+        if (c->sessions[i].node_id == node_id)
+            return &c->sessions[i];
+    return NULL;
 }
 
 static void forget_sessions(struct controller *c)
@@ -172,6 +181,7 @@ struct elect_rules controller_elect_rules(const struct controller *c,
     };
 
     controller_add_faults(c, topic, p, &r);
+    controller_add_unreachable(c, p, &r);
     return r;
 }
 
@@ -303,6 +313,7 @@ void controller_leader_changed(struct controller *c, struct instant now)
     if (active == c->active)
         return;
     c->active = active;
+    c->active_ms = now.mono_ms;
     forget_sessions(c);
     c->seen = c->gauged = -1;
     c->min_in_sync_followed.value = -1;

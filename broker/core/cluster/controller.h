@@ -4,7 +4,7 @@
  * partition, who is in sync, where replicas lie. It runs on the quorum's leader. All that
  * it decides becomes records through proposals; what it keeps beside the image (when a
  * broker was last heard, what a drain still has to do) may be forgotten at any time: a
- * new controller gives every broker a full session.
+ * new controller gives a full session to every broker whose port does not refuse.
  *
  * Decisions are pure functions of the image (elect.h, placement.h); this is
  * the part that listens, waits and proposes. After KIP-631, KIP-841, KIP-966;
@@ -15,13 +15,16 @@
 
 struct config;
 struct controller;
+struct findings;
 struct metrics;
+struct peer_watch;
 
 struct controller_options {
     struct quorum *quorum;
     const struct image *image;
     const struct config *config;
     struct metrics *metrics;
+    const struct peer_watch *peers;
     int32_t node_id;
     unsigned shards;
     struct prng random; /* for topic ids of internal topics */
@@ -61,6 +64,10 @@ int64_t controller_deadline(const struct controller *c);
  * any broker, the last known state with unreachable brokers counted as fenced. */
 void controller_gauges(const struct controller *c);
 void controller_gauges_without_quorum(const struct controller *c);
+
+/* Adds the active brokers that another one does not reach. Only the active controller
+ * knows them. */
+void controller_find_unreachable(const struct controller *c, struct findings *f);
 
 /* What change_create and its like need to know of the cluster now. */
 struct change_rules controller_rules(const struct controller *c);

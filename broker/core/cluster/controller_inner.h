@@ -10,6 +10,11 @@
 #include "broker/core/metadata/min_in_sync.h"
 #include "broker/core/metadata/elect.h"
 
+struct broker_ids {
+    int32_t *list;
+    size_t count;
+};
+
 /* A broker as the controller hears it. Soft. */
 struct session {
     int32_t node_id;
@@ -26,9 +31,12 @@ struct session {
     struct log_faults tails;     /* where its logs of partitions without a leader end */
     bool reports_tails;          /* its release does, and the missing ones will follow */
     bool is_full;
-    int64_t doubted_ms; /* since when; INT64_MAX: there are none, or no more waiting */
-    bool told;          /* there was such a heartbeat; else it may be in doubt, too */
-    uint8_t *problems;  /* by its newest heartbeat, a packed leat.Problems */
+    struct broker_ids unconfirmed, unreachable; /* by its newest heartbeat */
+    int64_t active_offset; /* metadata that includes its activation; 0: not by us */
+    int64_t reachable_ms;  /* since when it is active, and not reported as unreachable */
+    int64_t doubted_ms;    /* since when; INT64_MAX: there are none, or no more waiting */
+    bool told;             /* there was such a heartbeat; else it may be in doubt, too */
+    uint8_t *problems;     /* by its newest heartbeat, a packed leat.Problems */
     size_t problems_bytes;
     bool reports_time;       /* its newest heartbeat had a wall time, */
     int64_t clock_offset_ms; /* which was this much more than our monotonic time */
@@ -46,6 +54,7 @@ struct controller {
     struct instant now;
     struct session *sessions; /* by node id */
     size_t session_count;
+    int64_t active_ms;    /* when it became the controller */
     int64_t balance_ms;   /* when leaders go home next */
     int64_t look_ms;      /* when the gauges may be looked at next */
     int64_t gauged;       /* the image that they show */
@@ -85,6 +94,9 @@ bool task_claim_partition(struct task *t, struct change *change,
 int32_t controller_internal_replication(const struct controller *c);
 
 struct session *controller_session(struct controller *c, int32_t node_id);
+/* NULL if it has none. */
+const struct session *controller_find_session(const struct controller *c,
+                                              int32_t node_id);
 int64_t controller_session_ms(const struct controller *c);
 struct elect_rules controller_elect_rules(const struct controller *c,
                                           const struct topic *topic,
@@ -118,6 +130,18 @@ void controller_add_faults(const struct controller *c, const struct topic *topic
 /* Nothing better has come for long enough: elect. False if nobody waits. */
 bool controller_end_doubts(struct controller *c);
 int64_t controller_next_doubt(const struct controller *c);
+
+/* reachability.c */
+void session_hear_reachability(struct controller *c, struct session *s,
+                               const Leat__BrokerHeartbeatRequest *q);
+void controller_add_unreachable(const struct controller *c,
+                                const struct image_partition *p, struct elect_rules *r);
+/* The in-sync replicas have connected to the first replica, and it has been reachable for
+ * two balance intervals, in which clients' cached addresses expire. */
+bool controller_may_return_leadership(const struct controller *c,
+                                      const struct image_partition *p);
+/* Its connection has closed and its port refuses, so its session ends now. */
+bool controller_presumes_dead(const struct controller *c, int32_t node_id);
 
 /* broker_settings.c. The heartbeat's broker is registered. */
 bool heartbeat_has_new_settings(const struct controller *c,

@@ -132,17 +132,12 @@ void session_forget(struct session *s)
     s->doubted_ms = INT64_MAX;
     s->told = s->has_more_doubts = s->omits_doubts = s->reports_tails = s->is_full =
         false;
+    free(s->unconfirmed.list);
+    free(s->unreachable.list);
+    s->unconfirmed = s->unreachable = (struct broker_ids){0};
     free(s->problems);
     s->problems = NULL;
     s->problems_bytes = 0;
-}
-
-static const struct session *session_of(const struct controller *c, int32_t node_id)
-{
-    for (size_t i = 0; i < c->session_count; i++)
-        if (c->sessions[i].node_id == node_id)
-            return &c->sessions[i];
-    return NULL;
 }
 
 /* This broker's own process may send no further heartbeats (member.h). */
@@ -181,7 +176,7 @@ void controller_yield_for_full_disk(struct controller *c, struct instant now)
     const struct image *image = c->o.image;
 
     for (size_t i = 0; quorum_is_active(c->o.quorum) && i < image->voter_count; i++) {
-        const struct session *s = session_of(c, image->voters[i].node_id);
+        const struct session *s = controller_find_session(c, image->voters[i].node_id);
 
         if (s != NULL && s->told && !s->is_full && s->node_id != c->o.node_id &&
             image_is_active(image, s->node_id)) {
@@ -199,12 +194,12 @@ static int32_t controller_recently_in_sync(const struct controller *c,
 {
     const struct terms *terms = &c->o.image->terms;
     const int32_t id = optional_id_decode(p->last_left);
-    const struct session *left = session_of(c, id);
+    const struct session *left = controller_find_session(c, id);
 
     if (id < 0 || p->last_left_at <= terms->list[terms->count - 1].offset)
         return -1; /* this controller does not know who applied it */
     for (size_t i = 0; i < p->eligible_count; i++) {
-        const struct session *s = session_of(c, p->eligible[i]);
+        const struct session *s = controller_find_session(c, p->eligible[i]);
         const bool is_restarted =
             image_broker(c->o.image, p->eligible[i])->epoch > p->last_left_at;
 
@@ -233,7 +228,7 @@ void controller_add_faults(const struct controller *c, const struct topic *topic
 
     r->recently_in_sync = controller_recently_in_sync(c, p);
     for (size_t i = 0; i < p->replica_count; i++) {
-        const struct session *s = session_of(c, p->replicas[i]);
+        const struct session *s = controller_find_session(c, p->replicas[i]);
         const bool is_overdue = s == NULL || session_is_overdue(c, s);
         const struct log_fault *doubt;
 

@@ -412,6 +412,7 @@ static void send_heartbeat(struct member_link *m)
     add_faults(m, &q, &arena);
     member_add_tails(m, &q, &arena);
     add_addresses(m, &q, &arena);
+    m->o.report_peers(m->o.ctx, &q, &arena);
     q.problems = m->o.problems(m->o.ctx, &arena);
     settings = m->o.deletion_settings(m->o.ctx, &arena);
     q.deletion_settings =

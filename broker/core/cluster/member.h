@@ -42,6 +42,8 @@ struct member_options {
     bool (*is_stalled)(void *ctx);
     /* It can serve reads but not writes: others should lead whatever they can. */
     bool (*is_full)(void *ctx);
+    /* peer_watch_report on the node. */
+    void (*report_peers)(void *ctx, Leat__BrokerHeartbeatRequest *q, struct arena *arena);
     /* What is wrong here, for the controller; lives in `arena`. */
     Leat__Problems *(*problems)(void *ctx, struct arena *arena);
     /* Its deletion settings, packed in `arena`; empty if the metadata has them. */

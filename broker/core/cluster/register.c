@@ -265,6 +265,7 @@ struct heartbeat {
     const Leat__BrokerHeartbeatRequest *q;
     struct listeners addresses;
     bool faults_changed;
+    bool activates;
     Leat__BrokerHeartbeatResponse answer;
     Leat__ClockComparison clocks;
 };
@@ -334,12 +335,14 @@ static void relieve(const struct controller *c, struct change *change,
 
 static bool partition_draft_handover(const struct controller *c,
                                      const struct topic *topic, int32_t number,
-                                     int32_t leader, struct draft *d)
+                                     const Leat__BrokerHeartbeatRequest *q,
+                                     struct draft *d)
 {
     const struct image_partition *p = &topic->partitions[number];
     struct elect_rules rules;
 
-    if (p->leader != leader || p->in_sync_count < 2)
+    if (!(q->is_full && p->leader == q->node_id) &&
+        !image_has(q->unreachable, q->n_unreachable, p->leader))
         return false;
     rules = controller_elect_rules(c, topic, p);
     draft_init(d, p);
@@ -349,22 +352,25 @@ static bool partition_draft_handover(const struct controller *c,
 static void partition_hand_over(const struct controller *c, struct change *change,
                                 struct topic *topic, int32_t number, void *ctx)
 {
+    const struct heartbeat *h = ctx;
     struct draft d;
 
-    if (partition_draft_handover(c, topic, number, *(const int32_t *)ctx, &d))
+    if (partition_draft_handover(c, topic, number, h->q, &d))
         controller_put(change, topic, number, &d);
 }
 
-/* Its disk is full, and it leads a partition that a broker with room could lead. */
+/* It reports a full or unreachable leader, and another replica could take over. */
 static bool heartbeat_needs_other_leader(const struct heartbeat *h)
 {
     const struct controller *c = h->task.controller;
     const struct topic *topic;
     struct draft d;
 
-    for (size_t i = 0; h->q->is_full && (topic = map_next(&c->o.image->by_name, &i));)
+    if (!h->q->is_full && h->q->n_unreachable == 0)
+        return false;
+    for (size_t i = 0; (topic = map_next(&c->o.image->by_name, &i));)
         for (int32_t n = 0; n < topic->partition_count; n++)
-            if (partition_draft_handover(c, topic, n, h->q->node_id, &d))
+            if (partition_draft_handover(c, topic, n, h->q, &d))
                 return true;
     return false;
 }
@@ -439,7 +445,7 @@ static enum status decide_heartbeat(struct task *t, struct change *change)
     if (has_moved(h, b))
         change_broker_addresses(change, id, &h->addresses);
     heartbeat_record_settings(c, change, h->q);
-    w.comes = wants_to_serve(h, b);
+    w.comes = h->activates = wants_to_serve(h, b);
     w.faults = &controller_session(c, id)->faults;
     w.conflicts = &controller_session(c, id)->conflicts;
     if (w.comes) {
@@ -455,8 +461,8 @@ static enum status decide_heartbeat(struct task *t, struct change *change)
         change_broker_state(change, id, BROKER_FENCED, b->draining);
     } else if (h->faults_changed) {
         controller_each(c, change, welcome, &w);
-    } else if (h->q->is_full) {
-        controller_each(c, change, partition_hand_over, &id);
+    } else {
+        controller_each(c, change, partition_hand_over, h);
     }
     return STATUS_OK;
 }
@@ -486,6 +492,10 @@ static void finish_heartbeat(struct task *t)
     const struct image_broker *b = known(c, h->q);
 
     CHECK(b != NULL); /* nothing else is decided before this task has finished */
+    if (h->activates) {
+        controller_session(c, b->node_id)->active_offset = c->o.image->applied;
+        controller_session(c, b->node_id)->reachable_ms = c->now.mono_ms;
+    }
     h->answer.fenced = b->state == BROKER_FENCED;
     h->answer.applied_offset = c->o.image->applied;
     h->answer.settings_offset = c->o.image->settings_applied;
@@ -525,6 +535,7 @@ void handle_heartbeat(struct controller *c, struct request *r)
         request_refuse(r, STATUS_INVALID_REQUEST, "a topic id is malformed");
         return;
     }
+    session_hear_reachability(c, s, q);
     h->faults_changed |= was_overdue; /* elections may have waited for it */
     leat__broker_heartbeat_response__init(&h->answer);
     h->q = q;
@@ -595,6 +606,14 @@ static void release_fencing(struct task *t)
 /* One after the other, so that each sees what the one before has changed. */
 bool controller_fence_expired(struct controller *c)
 {
+    /* All at once, so that replicas that have died together stay eligible. */
+    for (size_t i = 0; i < c->o.image->broker_count; i++) {
+        const int32_t id = c->o.image->brokers[i].node_id;
+
+        if (controller_presumes_dead(c, id))
+            controller_session(c, id)->heard_ms =
+                c->now.mono_ms - controller_session_ms(c);
+    }
     for (size_t i = 0; i < c->o.image->broker_count; i++) {
         const struct image_broker *b = &c->o.image->brokers[i];
         struct fencing *f;
@@ -602,8 +621,12 @@ bool controller_fence_expired(struct controller *c)
 
         if (!is_silent(c, b))
             continue;
-        snprintf(text, sizeof text, "broker %d is fenced: no heartbeat for %lld ms",
-                 b->node_id, (long long)controller_session_ms(c));
+        if (controller_presumes_dead(c, b->node_id))
+            snprintf(text, sizeof text,
+                     "broker %d is fenced: its port refuses connections", b->node_id);
+        else
+            snprintf(text, sizeof text, "broker %d is fenced: no heartbeat for %lld ms",
+                     b->node_id, (long long)controller_session_ms(c));
         c->o.on_log(c->o.ctx, LOG_LEVEL_WARN, "broker_fenced", text);
         f = must_zalloc(sizeof *f);
         f->node_id = b->node_id;
@@ -621,7 +644,9 @@ int64_t controller_next_expiry(const struct controller *c)
 
     for (size_t i = 0; i < c->session_count; i++) {
         const struct image_broker *b = image_broker(c->o.image, c->sessions[i].node_id);
-        int64_t at_ms = c->sessions[i].heard_ms + controller_session_ms(c);
+        int64_t at_ms = controller_presumes_dead(c, c->sessions[i].node_id)
+                            ? c->now.mono_ms
+                            : c->sessions[i].heard_ms + controller_session_ms(c);
 
         if (b != NULL && b->state != BROKER_FENCED && b->node_id != c->o.node_id &&
             at_ms < first)

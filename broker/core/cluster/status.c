@@ -79,14 +79,6 @@ void controller_gauges_without_quorum(const struct controller *c)
     status_set_gauges(c, true);
 }
 
-static const struct session *session_of(const struct controller *c, int32_t node_id)
-{
-    for (size_t i = 0; c->active && i < c->session_count; i++)
-        if (c->sessions[i].node_id == node_id)
-            return &c->sessions[i];
-    return NULL;
-}
-
 static void count_homeless(const struct image *image, Leat__DescribeClusterResponse *a)
 {
     const struct topic *topic;
@@ -139,7 +131,7 @@ static bool describe(const struct controller *c, struct request *r,
         [BROKER_ACTIVE] = "active",
         [BROKER_STOPPING] = "stopping",
     };
-    const struct session *s = session_of(c, b->node_id);
+    const struct session *s = controller_find_session(c, b->node_id);
     const struct broker_load load = tally_load(&c->o.image->tally, b->node_id);
 
     out->node_id = b->node_id;

@@ -371,7 +371,7 @@ static void prefer(const struct controller *c, struct change *change, struct top
     struct draft d;
 
     if (u->left == 0 || p->leader < 0 || p->leader == p->replicas[0] ||
-        is_draining(c, p->replicas[0]))
+        is_draining(c, p->replicas[0]) || !controller_may_return_leadership(c, p))
         return;
     rules = controller_elect_rules(c, topic, p);
     draft_init(&d, p);

@@ -214,16 +214,23 @@ static int32_t first_active(const struct draft *d, const int32_t *set, size_t co
     return -1;
 }
 
-/* The first active in-sync replica whose disk is not full; -1 if there is none. */
-static int32_t draft_first_with_room(const struct draft *d, const struct elect_rules *r)
+static bool rules_avoid(const struct elect_rules *r, int32_t id)
 {
-    int32_t roomy[PARTITION_REPLICAS_MAX];
+    return image_has(r->full, r->full_count, id) ||
+           image_has(r->unreachable, r->unreachable_count, id);
+}
+
+/* The first active in-sync replica that is reachable and has room; -1 if there is none.
+ */
+static int32_t draft_first_suitable(const struct draft *d, const struct elect_rules *r)
+{
+    int32_t suitable[PARTITION_REPLICAS_MAX];
     size_t count = 0;
 
     for (size_t i = 0; i < d->p.in_sync_count; i++)
-        if (!image_has(r->full, r->full_count, d->p.in_sync[i]))
-            roomy[count++] = d->p.in_sync[i];
-    return count > 0 ? first_active(d, roomy, count, r) : -1;
+        if (!rules_avoid(r, d->p.in_sync[i]))
+            suitable[count++] = d->p.in_sync[i];
+    return count > 0 ? first_active(d, suitable, count, r) : -1;
 }
 
 static const struct replica_tail *rules_find_tail(const struct elect_rules *r, int32_t id)
@@ -530,7 +537,7 @@ void draft_elect(struct draft *d, const struct elect_rules *r)
     if (p->leader >= 0 && image_has(p->in_sync, p->in_sync_count, p->leader) &&
         is_active(r, p->leader))
         return;
-    id = draft_first_with_room(d, r);
+    id = draft_first_suitable(d, r);
     if (id < 0)
         id = first_active(d, p->in_sync, p->in_sync_count, r);
     if (id < 0) {
@@ -556,13 +563,24 @@ void draft_elect(struct draft *d, const struct elect_rules *r)
 
 bool draft_hand_over(struct draft *d, const struct elect_rules *r)
 {
-    const int32_t id = draft_first_with_room(d, r);
+    const int32_t id = draft_first_suitable(d, r);
+    struct elect_rules without_leader;
 
-    if (id < 0 || !image_has(r->full, r->full_count, d->p.leader))
+    if (!rules_avoid(r, d->p.leader))
         return false;
-    MARK("a leader with a full disk hands over");
-    lead(d, id);
-    return true;
+    if (id >= 0) {
+        MARK("a full or unreachable leader hands over");
+        lead(d, id);
+        return true;
+    }
+    if (!image_has(r->unreachable, r->unreachable_count, d->p.leader))
+        return false;
+    without_leader = *r;
+    without_leader.gone = d->p.leader;
+    without_leader.unclean = false;
+    draft_leave(d, d->p.leader, false, &without_leader);
+    draft_elect(d, &without_leader);
+    return d->p.leader >= 0 && !rules_avoid(r, d->p.leader);
 }
 
 bool draft_prefer(struct draft *d, const struct elect_rules *r)
@@ -570,7 +588,7 @@ bool draft_prefer(struct draft *d, const struct elect_rules *r)
     int32_t preferred = d->p.replicas[0];
 
     if (d->p.leader == preferred || !is_active(r, preferred) ||
-        image_has(r->full, r->full_count, preferred) ||
+        rules_avoid(r, preferred) ||
         !image_has(d->p.in_sync, d->p.in_sync_count, preferred))
         return false;
     MARK("preferred leader is back");

@@ -61,6 +61,8 @@ struct elect_rules {
     size_t unreported_count;
     int32_t full[PARTITION_REPLICAS_MAX]; /* their disks are full */
     size_t full_count;
+    int32_t unreachable[PARTITION_REPLICAS_MAX]; /* for another active replica */
+    size_t unreachable_count;
     /* Not eligible, but nothing is known to have been committed since it left the in-sync
      * set, so its log reveals an old copy as well as an eligible one's; -1: none. */
     int32_t recently_in_sync;
@@ -118,10 +120,11 @@ void draft_in_sync(struct draft *d, const int32_t *in_sync, size_t count,
  * up. An unclean election waits for the active replicas' reports, and takes the log that
  * goes furthest. */
 void draft_elect(struct draft *d, const struct elect_rules *r);
-/* The leader's disk is full: an in-sync replica with room leads; false if there is none.
- */
+/* A leader that is full or unreachable gives way to an in-sync replica that is neither.
+ * An unreachable one may have dropped its followers already, so an eligible one will do
+ * then. False if there is none: the draft must not be used. */
 bool draft_hand_over(struct draft *d, const struct elect_rules *r);
-/* Let the first replica lead if it is in sync, active and has room; false if not. */
+/* Let the first replica lead if it is in sync, active, reachable and has room. */
 bool draft_prefer(struct draft *d, const struct elect_rules *r);
 /* Begin to move to `target`, which replaces a move under way; cancel; end it if it is
  * complete (true). F1 to F7. Neither may drop the last who hold everything, nor

@@ -6,6 +6,7 @@
 #include "broker/core/api/producer_ids.h"
 #include "broker/core/cluster/controller.h"
 #include "broker/core/cluster/member.h"
+#include "broker/core/cluster/peer_watch.h"
 #include "broker/core/quorum/quorum.h"
 #include "broker/core/settings/config.h"
 #include "broker/core/settings/levels.h"
@@ -139,6 +140,17 @@ static bool ask_only_voter(void *ctx)
     return quorum_is_alone(((struct node *)ctx)->quorum);
 }
 
+static void node_report_peers(void *ctx, Leat__BrokerHeartbeatRequest *q,
+                              struct arena *arena)
+{
+    peer_watch_report(inner(ctx)->peers, q, arena);
+}
+
+static void node_on_peer_reached(struct node *n)
+{
+    member_link_faults_changed(inner(n)->member, n->now);
+}
+
 static void call(void *ctx, struct peer_call *c)
 {
     node_call(ctx, c);
@@ -208,6 +220,7 @@ static void open_controller(struct node *n)
         .image = n->image,
         .config = n->o.config,
         .metrics = n->o.metrics,
+        .peers = inner(n)->peers,
         .node_id = n->o.node_id,
         .shards = n->o.shards,
         .random = prng_split(&n->random, 3),
@@ -241,6 +254,7 @@ static void open_member(struct node *n)
         .faults = node_add_faults,
         .is_stalled = node_is_stalled,
         .is_full = node_is_full,
+        .report_peers = node_report_peers,
         .tails = node_add_tails,
         .deletion_settings = node_pack_deletion_settings,
         .problems = node_tell_problems,
@@ -261,6 +275,7 @@ enum status node_cluster_open(struct node *n, char why[static 256])
     if (st)
         return st;
     inner(n)->clock_monitor = clock_monitor_open(n);
+    inner(n)->peers = peer_watch_new(n, node_on_peer_reached);
     open_controller(n);
     open_member(n);
     n->producer_ids = producer_ids_new(n);
@@ -271,6 +286,7 @@ enum status node_cluster_open(struct node *n, char why[static 256])
 void node_cluster_stop(struct node *n)
 {
     member_link_stop(inner(n)->member);
+    peer_watch_stop(inner(n)->peers);
     controller_stop(n->controller);
     quorum_stop(n->quorum, n->now);
 }
@@ -284,6 +300,7 @@ void node_cluster_close(struct node *n)
     member_link_free(inner(n)->member);
     controller_free(n->controller);
     n->controller = NULL;
+    peer_watch_free(inner(n)->peers);
 }
 
 /* What clients and other brokers are told has changed. No registration follows: that
@@ -324,6 +341,8 @@ void node_cluster_turn(struct node *n)
     if (n->image->applied != inner(n)->looked) {
         inner(n)->looked = n->image->applied;
         follow_level(n);
+        if (node_is_known(n))
+            peer_watch_update(inner(n)->peers);
         member_link_look(inner(n)->member, n->now);
     }
     forwards_turn(n);

@@ -12,6 +12,7 @@
 #include "broker/core/shard/metrics.h"
 
 #include "broker/core/cluster/controller.h"
+#include "broker/core/cluster/peer_watch.h"
 #include "broker/core/quorum/quorum.h"
 #include "broker/core/records/records.h"
 #include "broker/core/shard/node_state.h"
@@ -22,6 +23,11 @@
 static void handle_controller(struct node *n, struct request *r)
 {
     controller_request(n->controller, r, n->now);
+}
+
+static void handle_peer_watch(struct node *n, struct request *r)
+{
+    peer_watch_serve(inner(n)->peers, r);
 }
 
 static void handle_quorum(struct node *n, struct request *r)

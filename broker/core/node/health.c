@@ -353,6 +353,7 @@ static void health_update(struct health *h)
     /* Before that, the metadata may be of any age. */
     if (n->view.knows || quorum_is_active(n->quorum)) {
         findings_add_brokers(&f, n->image);
+        controller_find_unreachable(n->controller, &f);
         health_find_voters(h, &f);
         health_find_reported(h, &f);
         health_find_partitions(h, &f);

@@ -90,6 +90,7 @@ struct inner {
     /* Shard 0 only. */
     struct writer news; /* committed records that the other shards have not been sent */
     struct member_link *member;
+    struct peer_watch *peers;
     struct clock_monitor *clock_monitor;
     struct problem_list *shard_problems; /* as the shards have told them */
     struct problems cluster_problems;

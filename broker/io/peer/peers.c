@@ -100,7 +100,8 @@ void peers_call(struct peers *p, struct peer_call *c, struct instant now)
         return;
     }
     l = link_for(p, c);
-    if (l->state == LINK_IDLE && now.mono_ms < l->retry_ms)
+    /* A poll asks for the present state, and has a back-off of its own. */
+    if (l->state == LINK_IDLE && now.mono_ms < l->retry_ms && c->api != RPC_PEER_WATCH)
         outgoing_fail(p, out, l->failure);
     else
         link_send(l, out, now);

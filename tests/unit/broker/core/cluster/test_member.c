@@ -116,6 +116,11 @@ static struct bytes no_deletion_settings(void *ctx, struct arena *arena)
     return (struct bytes){0};
 }
 
+static void report_no_peers(void *ctx, Leat__BrokerHeartbeatRequest *q,
+                            struct arena *arena)
+{
+}
+
 static struct listeners told;
 
 static void begin(void)
@@ -132,6 +137,7 @@ static void begin(void)
         .faults = on_faults,
         .is_stalled = is_stalled,
         .is_full = member_is_full,
+        .report_peers = report_no_peers,
         .tails = member_list_tails,
         .problems = no_problems,
         .deletion_settings = no_deletion_settings,

@@ -6,7 +6,7 @@ fleet = static_library(
   dependencies: [broker_core_dep, storage_dep, proto_dep, check],
   include_directories: root,
 )
-foreach name : ['catch_up', 'conflicts', 'coordinators', 'elections', 'faults', 'healing', 'idle', 'replication', 'rhythm', 'snapshots', 'sparse', 'throttle']
+foreach name : ['catch_up', 'conflicts', 'coordinators', 'elections', 'reachability', 'faults', 'healing', 'idle', 'replication', 'rhythm', 'snapshots', 'sparse', 'throttle']
   unit_tests += {
     'broker/core/replication/test_' + name + '.c': executable(
       'test_' + name,
