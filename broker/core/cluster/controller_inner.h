@@ -32,6 +32,7 @@ struct session {
     bool reports_tails;          /* its release does, and the missing ones will follow */
     bool is_full;
     struct broker_ids unconfirmed, unreachable; /* by its newest heartbeat */
+    int64_t resumed_ms;    /* its last heartbeat that was overdue, or its first */
     int64_t active_offset; /* metadata that includes its activation; 0: not by us */
     int64_t reachable_ms;  /* since when it is active, and not reported as unreachable */
     int64_t doubted_ms;    /* since when; INT64_MAX: there are none, or no more waiting */
@@ -131,7 +132,7 @@ void controller_add_faults(const struct controller *c, const struct topic *topic
 bool controller_end_doubts(struct controller *c);
 int64_t controller_next_doubt(const struct controller *c);
 
-/* reachability.c */
+/* reachability.c. After session_hear. */
 void session_hear_reachability(struct controller *c, struct session *s,
                                const Leat__BrokerHeartbeatRequest *q);
 void controller_add_unreachable(const struct controller *c,

@@ -31,10 +31,13 @@ void session_hear_reachability(struct controller *c, struct session *s,
                                const Leat__BrokerHeartbeatRequest *q)
 {
     broker_ids_set(&s->unconfirmed, q->unconfirmed, q->n_unconfirmed);
+    /* A broker that was cut off needs time to connect again. */
+    if (c->now.mono_ms - s->resumed_ms < 2 * controller_session_ms(c) ||
+        !image_is_active(c->o.image, s->node_id))
+        return;
     broker_ids_set(&s->unreachable, q->unreachable, q->n_unreachable);
     for (size_t i = 0; i < c->session_count; i++)
-        if (image_has(q->unreachable, q->n_unreachable, c->sessions[i].node_id) &&
-            controller_reporter(c, s->node_id) != NULL)
+        if (image_has(q->unreachable, q->n_unreachable, c->sessions[i].node_id))
             c->sessions[i].reachable_ms = c->now.mono_ms;
 }
 

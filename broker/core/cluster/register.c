@@ -526,6 +526,8 @@ void handle_heartbeat(struct controller *c, struct request *r)
     s = controller_session(c, q->node_id);
     was_overdue = session_is_overdue(c, s);
     s->heard_ms = c->now.mono_ms;
+    if (was_overdue)
+        s->resumed_ms = c->now.mono_ms;
     s->applied = q->applied_offset;
     if (!read_addresses(q, &h->addresses)) {
         request_refuse(r, STATUS_INVALID_REQUEST, "an address is malformed");

@@ -266,7 +266,7 @@ static int32_t move_plan_find_absent(const struct move_plan *plan,
     return -1;
 }
 
-/* The controller would do this within leader.balance.interval.ms. */
+/* The controller would do this only in a later round of balancing. */
 static int move_plan_elect_leaders(struct invocation *i)
 {
     leat_reply *reply;

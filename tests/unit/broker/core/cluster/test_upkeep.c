@@ -442,7 +442,7 @@ START_TEST(one_round_gives_all_leaders_back)
         scene_create(topics[i], 1, IDS(3, 2));
         scene_move(topics[i], IDS(2, 3));
     }
-    for (int64_t ms = 0; ms < 31000; ms += 100) {
+    for (int64_t ms = 0; ms < 61000; ms += 100) {
         fake_wire_pass_ms(controller, 100);
         for (int32_t id = 2; id <= 3; id++) {
             heartbeat = scene_heartbeat(id);

@@ -100,7 +100,7 @@ static void finished(struct request *r)
 
 static bool passes(const struct carried *c)
 {
-    return !c->fleet->cut[c->from][c->to];
+    return !c->fleet->cut[c->from][c->to] || c->request.row->api == RPC_PEER_WATCH;
 }
 
 static void carry(void *ctx, struct peer_call *call)
@@ -118,11 +118,11 @@ static void carry(void *ctx, struct peer_call *call)
     c->to = call->to >= 0 ? call->to : call->at.port - PORT_BEFORE;
     c->from = from->node_id;
     c->deadline_ms = f->now.mono_ms + call->timeout_ms;
-    c->state = passes(c) ? ON_ITS_WAY : LOST;
     f->calls[call->api]++;
     rpc_pack(call->header, &packed);
     arena_init(&c->request.arena, 1 << 20);
     c->request.row = rpc_api_row((uint16_t)call->api);
+    c->state = passes(c) ? ON_ITS_WAY : LOST;
     CHECK(!rpc_unpack(c->request.row->request, (struct bytes){packed.data, packed.len},
                       &c->request.arena, &m));
     c->request.header = m;

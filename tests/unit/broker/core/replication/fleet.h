@@ -28,7 +28,8 @@ void fleet_pass_in_steps(struct fleet *f, int64_t ms, int64_t step_ms);
 /* From now on its wall clock is so far ahead of the true time; negative: behind. */
 void fleet_set_clock(struct fleet *f, int32_t node_id, int64_t ahead_ms);
 
-/* The line between two brokers: nothing passes, in both directions. */
+/* The line between two brokers: nothing passes, in both directions, except PEER_WATCH.
+ * So a follower falls behind, and its leader does not hand over. */
 void fleet_cut(struct fleet *f, int32_t a, int32_t b);
 void fleet_heal(struct fleet *f);
 

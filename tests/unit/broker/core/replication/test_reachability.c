@@ -177,6 +177,26 @@ START_TEST(a_restarted_broker_is_a_problem_until_reached_and_leads_a_minute_late
 }
 END_TEST
 
+static enum status fail_polls_of_broker_3(int32_t caller, int32_t callee,
+                                          ProtobufCMessage *m)
+{
+    return caller == 3 && m->descriptor == &leat__peer_watch_request__descriptor
+               ? STATUS_UNREACHABLE
+               : STATUS_OK;
+}
+
+START_TEST(a_broker_that_was_cut_off_moves_no_leader_while_it_connects_again)
+{
+    fleet_filter_calls(f, fail_polls_of_broker_3);
+    fleet_cut(f, 3, 1);
+    fleet_pass_in_steps(f, 3LL * SESSION_MS, STEP_MS);
+    fleet_heal(f);
+    fleet_pass_ms(f, 2 * SESSION_MS - POLL_MS);
+    ck_assert_uint_eq(partition_now()->in_sync_count, 3);
+    ck_assert_int_eq(partition_now()->leader, 2);
+}
+END_TEST
+
 START_TEST(an_older_release_is_reachable_and_polled_at_the_usual_rate)
 {
     firewall.polls = STATUS_UNKNOWN_API;
@@ -204,5 +224,6 @@ void add_tests(TCase *tc)
                         2);
     tcase_add_test(
         tc, a_restarted_broker_is_a_problem_until_reached_and_leads_a_minute_later);
+    tcase_add_test(tc, a_broker_that_was_cut_off_moves_no_leader_while_it_connects_again);
     tcase_add_test(tc, an_older_release_is_reachable_and_polled_at_the_usual_rate);
 }
