@@ -63,6 +63,7 @@ foreach name, how : {
   'cluster/test_broker_zero': [['cluster'], 1],
   'cluster/test_cluster': [['cluster'], 4],
   'cluster/test_damaged_groups': [['cluster'], 1],
+  'cluster/test_dead_process': [['cluster'], 1],
   'cluster/test_disks': [['cluster'], 2],
   'cluster/test_deletion': [['cluster'], 2],
   'cluster/test_empty_disk': [['cluster'], 1],

@@ -431,7 +431,7 @@ END_TEST
 
 /* ---- leaders ---- */
 
-START_TEST(one_round_gives_all_leaders_back)
+START_TEST(one_round_gives_all_leaders_back_once_the_followers_have_connected)
 {
     static const char *const topics[] = {"a", "b", "c", "d", "e"};
     Leat__BrokerHeartbeatRequest heartbeat;
@@ -442,10 +442,14 @@ START_TEST(one_round_gives_all_leaders_back)
         scene_create(topics[i], 1, IDS(3, 2));
         scene_move(topics[i], IDS(2, 3));
     }
-    for (int64_t ms = 0; ms < 61000; ms += 100) {
+    for (int64_t ms = 0; ms < 91000; ms += 100) {
+        if (ms == 89000)
+            ck_assert_int_eq(first_partition("a")->leader, 3);
         fake_wire_pass_ms(controller, 100);
         for (int32_t id = 2; id <= 3; id++) {
             heartbeat = scene_heartbeat(id);
+            heartbeat.unconfirmed = (int32_t[]){2};
+            heartbeat.n_unconfirmed = id == 3 && ms < 70000;
             scene_ask(id, RPC_BROKER_HEARTBEAT, &heartbeat);
         }
     }
@@ -486,6 +490,7 @@ void add_tests(TCase *tc)
     tcase_add_test(tc, replicas_stay_eligible_only_while_commits_stay_stopped);
     tcase_add_test(tc, a_snapshot_keeps_the_origin_of_a_minimum);
     tcase_add_test(tc, commits_need_one_of_two_replicas_and_two_of_three);
-    tcase_add_test(tc, one_round_gives_all_leaders_back);
+    tcase_add_test(tc,
+                   one_round_gives_all_leaders_back_once_the_followers_have_connected);
     tcase_add_test(tc, a_cluster_minimum_of_one_changes_no_partition);
 }

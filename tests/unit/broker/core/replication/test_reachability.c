@@ -81,6 +81,22 @@ START_TEST(a_broker_whose_port_refuses_is_fenced_at_once)
 }
 END_TEST
 
+START_TEST(a_new_controller_hears_the_other_brokers_before_it_fences_a_dead_one)
+{
+    fleet_stop(f, 1);
+    fleet_cut(f, 3, 1);
+    fleet_start(f, 1);
+    fleet_pass_ms(f, POLL_MS);
+    firewall = (struct firewall){.polls = STATUS_REFUSED, .others = STATUS_REFUSED};
+    fleet_stop(f, 2);
+    fleet_pass_ms(f, 100);
+    ck_assert(image_is_active(controller_node()->image, 2));
+    fleet_heal(f);
+    fleet_pass_ms(f, SESSION_MS - POLL_MS - 200);
+    ck_assert(!image_is_active(controller_node()->image, 2));
+}
+END_TEST
+
 START_TEST(a_broker_that_is_only_silent_has_its_whole_session)
 {
     fleet_stop(f, 2);
@@ -211,6 +227,8 @@ void add_tests(TCase *tc)
 {
     tcase_add_checked_fixture(tc, cluster_begin, cluster_end);
     tcase_add_test(tc, a_broker_whose_port_refuses_is_fenced_at_once);
+    tcase_add_test(tc,
+                   a_new_controller_hears_the_other_brokers_before_it_fences_a_dead_one);
     tcase_add_test(tc, a_broker_that_is_only_silent_has_its_whole_session);
     tcase_add_loop_test(tc, a_pause_shorter_than_a_session_changes_nothing, 0, 5);
     tcase_add_loop_test(
