@@ -39,6 +39,7 @@ broker_io_lib = static_library(
   'net/secure.c',
   'operators.c',
   'options.c',
+  'peer/address_cache.c',
   'peer/cluster_probe.c',
   'peer/link.c',
   'peer/link_read.c',

@@ -4,6 +4,7 @@
 #include "broker/core/settings/config.h"
 #include "broker/io/net/certificates.h"
 #include "broker/io/net/listener.h"
+#include "broker/io/peer/address_cache.h"
 #include "broker/io/sys/log_sink.h"
 #include "proto/base/check.h"
 #include "proto/base/memory.h"
@@ -54,20 +55,18 @@ static void close_socket(struct link *l)
     l->greeted = l->readable = l->writable = l->writing = false;
 }
 
-static void go_idle(struct link *l)
+static void link_cancel_lookup(struct link *l)
 {
-    close_socket(l);
     if (l->lookup != NULL)
         lookup_cancel(l->lookup);
     l->lookup = NULL;
-    l->looked_up = l->in_clear = false;
-    l->state = LINK_IDLE;
 }
 
 void link_free(struct link *l)
 {
     CHECK(TAILQ_EMPTY(&l->waiting) && TAILQ_EMPTY(&l->asked));
-    go_idle(l);
+    close_socket(l);
+    link_cancel_lookup(l);
     TAILQ_REMOVE(&l->peers->links, l, link);
     free(l);
 }
@@ -96,19 +95,29 @@ static void tell(struct link *l, const char *why)
         NUM("port", l->at.port), NUM("shard", l->peers->o.shard));
 }
 
+static void look_up(struct link *l);
+
 void link_break(struct link *l, enum status status, const char *why)
 {
     if (why != NULL && l->peers->o.on_cluster_id == NULL)
         tell(l, why);
-    if (l->state != LINK_OPEN || why != NULL) {
-        l->retry_ms = l->peers->now.mono_ms + l->backoff_ms;
-        if (l->backoff_ms < LINK_BACKOFF_MOST_MS)
-            l->backoff_ms *= 2;
-    }
-    l->failure = status;
-    go_idle(l);
-    fail_all(l, &l->waiting, status);
+    close_socket(l);
+    l->in_clear = false;
+    l->state = LINK_IDLE;
     fail_all(l, &l->asked, status);
+    if (status == STATUS_UNREACHABLE && l->quick_retries > 0) {
+        l->quick_retries--;
+        l->retry_ms = 0;
+        if (!TAILQ_EMPTY(&l->waiting))
+            look_up(l);
+        return;
+    }
+    l->quick_retries = 0;
+    l->retry_ms = l->peers->now.mono_ms + l->backoff_ms;
+    if (l->backoff_ms < LINK_BACKOFF_MOST_MS)
+        l->backoff_ms *= 2;
+    l->failure = status;
+    fail_all(l, &l->waiting, status);
 }
 
 /* ---- events: notes only --------------------------------------------------------------
@@ -136,8 +145,9 @@ static void on_found(void *ctx, const struct addresses *found)
     struct link *l = ctx;
 
     l->lookup = NULL;
-    l->looked_up = true;
-    l->addresses = *found;
+    l->looked_up = found->count > 0;
+    if (l->looked_up)
+        address_cache_put(&l->at, found);
     l->peers->noted = true;
 }
 
@@ -149,8 +159,12 @@ static void look_up(struct link *l)
     struct peers *p = l->peers;
 
     l->state = LINK_RESOLVING;
-    l->late_ms = p->now.mono_ms + LINK_LOOKUP_MS;
-    l->tried = 0;
+    l->late_ms = p->now.mono_ms + (address_cache_get(&l->at).count == 0 ? LINK_LOOKUP_MS
+                                   : l->quick_retries == 0              ? LINK_CACHED_MS
+                                                                        : 0);
+    if (l->lookup != NULL)
+        return;
+    l->lookup_until_ms = p->now.mono_ms + LINK_LOOKUP_MS;
     l->lookup = resolver_ask(p->resolver, l->at.host, l->at.port, on_found, l);
 }
 
@@ -175,9 +189,20 @@ static bool try_address(struct link *l, unsigned i)
     return true;
 }
 
+/* An address of a family that this machine lacks says nothing about the broker. */
+static void link_on_connect_error(struct link *l, int error)
+{
+    const int before = l->connect_error;
+
+    if (before == 0 || before == EAFNOSUPPORT || before == EADDRNOTAVAIL ||
+        (error != ECONNREFUSED && error != EAFNOSUPPORT && error != EADDRNOTAVAIL))
+        l->connect_error = error;
+    close_socket(l);
+}
+
 /* A name may have several addresses ("localhost" has two) of which some answer: all are
  * tried, and the next attempt begins where this one ended. */
-static void connect_next(struct link *l, int error)
+static void connect_next(struct link *l)
 {
     char why[128] = "the broker's host name cannot be resolved";
 
@@ -185,18 +210,26 @@ static void connect_next(struct link *l, int error)
         l->tried++;
         if (try_address(l, l->turn++ % l->addresses.count))
             return;
-        error = errno;
-        close_socket(l);
+        link_on_connect_error(l, errno);
     }
     if (l->addresses.count > 0)
-        snprintf(why, sizeof why, "cannot connect to the broker: %s", strerror(error));
-    link_break(l, error == ECONNREFUSED ? STATUS_REFUSED : STATUS_UNREACHABLE, why);
+        snprintf(why, sizeof why, "cannot connect to the broker: %s",
+                 strerror(l->connect_error));
+    else if (l->lookup != NULL)
+        snprintf(why, sizeof why, "the name servers do not respond");
+    link_break(l, l->connect_error == ECONNREFUSED ? STATUS_REFUSED : STATUS_UNREACHABLE,
+               why);
 }
 
-static void on_looked_up(struct link *l)
+static void link_connect(struct link *l)
 {
+    close_socket(l);
+    l->addresses = address_cache_get(&l->at);
+    l->looked_up = false;
+    l->tried = 0;
+    l->connect_error = 0;
     l->late_ms = l->peers->now.mono_ms + LINK_MAKING_MS;
-    connect_next(l, 0);
+    connect_next(l);
 }
 
 static void put_frame(struct link *l, enum rpc_api api, const ProtobufCMessage *m)
@@ -263,7 +296,7 @@ void link_fail_to_secure(struct link *l, const char *why)
 {
     char text[TLS_WHY];
 
-    if (encryption_of(l) == ENCRYPTION_REQUIRED) {
+    if (encryption_of(l) == ENCRYPTION_REQUIRED || l->quick_retries > 0) {
         link_break(l, STATUS_UNREACHABLE, why);
         return;
     }
@@ -277,7 +310,7 @@ void link_fail_to_secure(struct link *l, const char *why)
     close_socket(l);
     l->tried--;
     l->turn--; /* the same address again */
-    connect_next(l, 0);
+    connect_next(l);
 }
 
 /* The kernel has an opinion on connect(). */
@@ -296,8 +329,8 @@ static void on_connected(struct link *l)
             link_greet(l);
         return;
     }
-    close_socket(l);
-    connect_next(l, error);
+    link_on_connect_error(l, error);
+    connect_next(l);
 }
 
 void link_prove(struct link *l)
@@ -323,6 +356,7 @@ void link_open_up(struct link *l)
     struct outgoing *out;
 
     l->state = LINK_OPEN;
+    l->turn--; /* the next attempt begins with this address */
     if (l->lost)
         SAY(INFO, "peer.back", "connected again", NUM("broker", l->to),
             TEXT("host", l->at.host), NUM("port", l->at.port),
@@ -385,18 +419,22 @@ static void mind_silence(struct link *l)
 
 void link_run(struct link *l, struct instant now)
 {
-    if (l->state == LINK_RESOLVING && l->looked_up)
-        on_looked_up(l);
-    else if (l->state == LINK_CONNECTING && l->writable)
+    if (l->state == LINK_CONNECTING && l->writable)
         on_connected(l);
+    if ((l->state == LINK_RESOLVING &&
+         (l->lookup == NULL || now.mono_ms >= l->late_ms)) ||
+        (l->state == LINK_CONNECTING && l->looked_up))
+        link_connect(l);
+    if (now.mono_ms >= l->lookup_until_ms)
+        link_cancel_lookup(l);
     if (l->fd >= 0 && l->readable && l->state >= LINK_SECURING)
         link_receive(l);
     expire(l, &l->waiting, STATUS_UNREACHABLE);
     mind_silence(l);
-    if (is_in_the_making(l) && now.mono_ms >= l->late_ms)
-        link_break(l, STATUS_UNREACHABLE,
-                   l->state == LINK_RESOLVING ? "the name servers do not respond"
-                                              : "no response while connecting");
+    if (l->fd >= 0 && l->state != LINK_OPEN && now.mono_ms >= l->late_ms) {
+        l->quick_retries = 0;
+        link_break(l, STATUS_UNREACHABLE, "no response while connecting");
+    }
 }
 
 void link_send(struct link *l, struct outgoing *out, struct instant now)

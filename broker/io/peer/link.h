@@ -27,11 +27,14 @@ enum lane {
 
 enum {
     LINK_LOOKUP_MS = 10000, /* until its name must be known */
+    LINK_CACHED_MS = 50,    /* until its cached addresses are used instead */
     LINK_MAKING_MS = 3000,  /* from then until it must be open */
     LINK_SILENCE_MS = 2000, /* of a peer that leaves calls unanswered, or one half said */
     LINK_IDLE_MS = 60000,
     LINK_BACKOFF_LEAST_MS = 50,
     LINK_BACKOFF_MOST_MS = 1000,
+    /* A process that is exiting may still accept a connection, and then reset it. */
+    LINK_QUICK_RETRIES = 4,
     LINK_UNSENT_MAX = 8 * 1024 * 1024,
     /* Of one answer: before the peer has proved itself, and after. A fetch may bring
      * replica.fetch.bytes (256 MiB at most) and a batch on top. */
@@ -71,13 +74,16 @@ struct link {
     int fd;
     struct event read, write;
     bool readable, writable, writing;
-    struct lookup *lookup;
-    bool looked_up;
+    struct lookup *lookup; /* may outlast its attempt, to update the cache */
+    int64_t lookup_until_ms;
+    bool looked_up; /* a lookup has found addresses that were not tried yet */
     struct addresses addresses;
-    unsigned tried;  /* of these, in this attempt */
-    unsigned turn;   /* which one is next, over all attempts */
-    bool in_clear;   /* in this attempt, as they do not encrypt */
-    bool told_clear; /* in the log */
+    unsigned tried;    /* of these, in this attempt */
+    unsigned turn;     /* which one is next, over all attempts */
+    int connect_error; /* of this attempt; ECONNREFUSED only if all addresses refused */
+    unsigned quick_retries; /* failures that cause no back-off; set by each answer */
+    bool in_clear;          /* in this attempt, as they do not encrypt */
+    bool told_clear;        /* in the log */
     struct output out;
     struct buf *in;
     size_t in_begin, in_end;

@@ -148,6 +148,7 @@ static void take_answer(struct link *l, const struct frame *f, struct bytes head
     if (out == NULL)
         return; /* it came too late */
     l->backoff_ms = LINK_BACKOFF_LEAST_MS;
+    l->quick_retries = LINK_QUICK_RETRIES;
     out->call->moving_ms = moving_ms;
     TAILQ_REMOVE(&l->asked, out, link);
     if (f->flags & FRAME_ERROR)

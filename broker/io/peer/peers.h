@@ -5,7 +5,9 @@
  * have a lane of their own, so that votes and heartbeats never stand behind them. A link
  * is connected, proves that it belongs to the cluster, and makes sure that the other end
  * does (secret.h), before any call leaves. When it breaks, all its calls end with
- * UNREACHABLE; after a failure there is a pause in which calls fail at once.
+ * UNREACHABLE. If it had answered calls, the next call connects at once; after other
+ * failures there is a pause in which calls fail with the last status. REFUSED means that
+ * all addresses refused. If a lookup fails or is slow, address_cache.h supplies them.
  *
  * Events only leave notes; everything happens in peers_run, at a place of the turn where
  * the node may be entered. */

@@ -54,6 +54,14 @@ unit_tests += {
     dependencies: [broker_io_dep, storage_dep, identity_dep, check],
     include_directories: root,
   ),
+  'broker/io/peer/test_link.c': executable(
+    'test_link',
+    'peer/test_link.c',
+    link_with: io_scene,
+    link_args: '-Wl,--wrap=resolver_ask,--wrap=lookup_cancel,--wrap=connect',
+    dependencies: [broker_io_dep, storage_dep, identity_dep, check],
+    include_directories: root,
+  ),
   'broker/io/auth/test_logins.c': executable(
     'test_logins',
     'auth/test_logins.c',

@@ -205,7 +205,7 @@ static struct asked *ask_over_thin_link(int64_t pause_ms)
     a = ask_records(7 << 20);
     for (unsigned i = 0; a->ends == 0 && i < PASSES_MAX; i++) {
         pair_turn();
-        if (bulk_link()->heard_ms == pair->now.mono_ms)
+        if (a->ends == 0 && bulk_link()->heard_ms == pair->now.mono_ms)
             pair->now.mono_ms += pause_ms;
         else
             usleep(100);
@@ -296,6 +296,19 @@ START_TEST(broken_connections_end_their_calls)
     pair_pass(LINK_BACKOFF_LEAST_MS);
     assert_end(ask_vote(), STATUS_OK);
     ck_assert_uint_eq(pair->accepted, 2);
+}
+END_TEST
+
+START_TEST(a_link_that_has_answered_reconnects_at_once)
+{
+    assert_end(ask_vote(), STATUS_OK);
+    for (unsigned i = 0; i < 2 * LINK_QUICK_RETRIES; i++) {
+        struct asked *poll = ask_poll();
+
+        connections_drop(&pair->set);
+        assert_end(poll, STATUS_UNREACHABLE);
+        assert_end(ask_vote(), STATUS_OK);
+    }
 }
 END_TEST
 
@@ -483,6 +496,7 @@ static void add_failures(TCase *c)
     tcase_add_test(c, silent_peers_are_called_anew);
     tcase_add_test(c, what_is_unsent_is_bounded);
     tcase_add_test(c, broken_connections_end_their_calls);
+    tcase_add_test(c, a_link_that_has_answered_reconnects_at_once);
     tcase_add_test(c, nobody_listens);
     tcase_add_test(c, another_secret_is_no_peer);
     tcase_add_test(c, another_node_is_no_peer);
