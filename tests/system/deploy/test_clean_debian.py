@@ -85,7 +85,7 @@ class CleanDebian:
         told = root.run(f"LEAT_TEST_LEATD={SOURCES}/build/broker/io/leatd "
                         f"LEAT_TEST_LEAT={SOURCES}/build/tools/leat/leat deploy/cluster-demo",
                         network=False)
-        self.assertIn("is cut off the network", told)
+        self.assertIn("is disconnected from the network", told)
         self.assertIn("Nothing that was acknowledged is missing.", told)
 
     def other_packages(self, root: Root) -> None:
