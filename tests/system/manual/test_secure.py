@@ -41,6 +41,7 @@ class SecuredCluster(Pages):
         self.quotas()
         self.audit_log()
         self.rotation()
+        self.new_authority()
 
     def overview(self):
         self.addresses = [f"127.0.0.1:{free_port()}" for _ in range(3)]
@@ -111,6 +112,24 @@ class SecuredCluster(Pages):
         page.run()
         self.assertIn("another one", (self.here / "leat/profiles.conf").read_text())
         until(lambda: self.leat("-P", "secure", "user", "list", code=None))
+
+    def new_authority(self):
+        """The three steps of rotation.md. After each, a restarted broker must rejoin."""
+        self.leat("cluster", "format", "--secure", "--save-as", "other", "--out", "new")
+        new = self.here / "new"
+        trusted = (new / "ca.crt").read_text()
+        for files in ({"ca.crt": (self.files / "ca.crt").read_text() + trusted},
+                      {f"node-{n}.{kind}": (new / f"node-1.{kind}").read_text()
+                       for n in (1, 2, 3) for kind in ("key", "crt")},
+                      {"ca.crt": trusted}):
+            renewals = [len(node.events("tls.renewed")) for node in self.nodes]
+            for name, text in files.items():
+                (self.files / name).write_text(text)
+            for node, before in zip(self.nodes, renewals, strict=True):
+                node.signal(signal.SIGHUP)
+                until(lambda node=node, before=before: len(node.events("tls.renewed")) > before, 30)
+            self.nodes[2].restart()
+            self.leat("-P", "secure", "cluster", "wait", "--count=3", "--healthy", "--timeout=50s")
 
 
 class OneBroker(Pages):
