@@ -4,6 +4,7 @@
 #include "broker/core/metadata/image.h"
 #include "broker/core/records/partition.h"
 #include "broker/core/settings/choices.h"
+#include "broker/core/shard/lease.h"
 #include "proto/base/check.h"
 #include "proto/base/memory.h"
 #include "storage/store/log/log_inner.h"
@@ -152,7 +153,7 @@ static void progress_look_at_broker(struct broker_progress *bp)
         const struct topic *t =
             image_topic(node_image(n), (struct bytes){(const uint8_t *)"t0", 2});
 
-        if (n->now.mono_ms >= n->view.settings_until_ms) /* it must not compact */
+        if (!lease_may_delete(n)) /* it must not compact */
             continue;
         for (int32_t i = 0; t != NULL && i < t->partition_count; i++) {
             const struct partition *local = t->partitions[i].local;

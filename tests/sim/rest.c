@@ -3,6 +3,7 @@
 
 #include "broker/core/quorum/quorum.h"
 #include "broker/core/settings/config.h"
+#include "broker/core/shard/lease.h"
 #include "broker/core/shard/metrics.h"
 #include "broker/core/shard/node_state.h"
 #include "tests/sim/bounds.h"
@@ -87,7 +88,7 @@ static void judge_shard(const struct rest *t, const struct sim_broker *b, unsign
     if (metric_get(b->shards[shard].metrics, METRIC_PRODUCES_WAITING) > 0)
         oracle_violation(t->oracle, "S18", "broker %d has waiting produces at rest",
                          b->number + 1);
-    if (n->now.mono_ms >= n->view.settings_until_ms)
+    if (!lease_may_delete(n))
         oracle_violation(t->oracle, "L6", "broker %d has stale settings at rest",
                          b->number + 1);
 }

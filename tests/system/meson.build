@@ -81,6 +81,7 @@ foreach name, how : {
   'cluster/test_recover': [['cluster'], 1],
   'cluster/test_stall': [['cluster'], 1],
   'cluster/test_syscalls': [['cluster'], 2],
+  'cluster/test_redirect': [['cluster'], 1],
   'cluster/test_thin_link': [['cluster'], 1],
   'console/test_explore': [['cluster'], 1],
   'console/test_mqtt': [['cluster'], 1],

@@ -6,6 +6,7 @@
 #include "broker/core/metadata/image.h"
 #include "broker/core/records/partition.h"
 #include "broker/core/records/records.h"
+#include "broker/core/shard/lease.h"
 #include "broker/core/shard/permit.h"
 #include "broker/core/shard/tour.h"
 #include "storage/store/store.h"
@@ -42,7 +43,8 @@ static void look(const struct node *n, const struct partition *p, size_t room,
     enum status st = partition_ready(p);
     size_t count;
 
-    row->result->error = st || node_has_partition_lease(n, p) ? st : STATUS_NOT_LEADER;
+    row->result->error =
+        st || lease_may_answer_for(n, p->topic_id, p->number) ? st : STATUS_NOT_LEADER;
     if (any_replica && p->role == ROLE_FOLLOWER)
         row->result->error = STATUS_OK;
     if (row->result->error)

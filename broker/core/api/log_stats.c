@@ -6,6 +6,7 @@
 #include "broker/core/metadata/image.h"
 #include "broker/core/records/record_time.h"
 #include "broker/core/records/records.h"
+#include "broker/core/shard/lease.h"
 #include "broker/core/shard/metrics.h"
 #include "broker/core/shard/tour.h"
 #include "proto/base/check.h"
@@ -42,7 +43,8 @@ static void log_stats_fill_row(struct log_stats *s, size_t row, struct node *n,
     Leat__LogStatsResponse *a = &s->answer;
 
     a->sizes[row] = (int64_t)log_bytes(p->log);
-    if (partition_ready(p) || !node_has_partition_lease(n, p) || partition_settled(p))
+    if (partition_ready(p) || !lease_may_answer_for(n, p->topic_id, p->number) ||
+        partition_settled(p))
         return;
     a->start_offsets[row] = log_start(p->log);
     a->end_offsets[row] = p->high_watermark;

@@ -3,6 +3,7 @@
 #include "broker/core/coordinator/internal_topic.h"
 #include "broker/core/group/coordinator.h"
 #include "broker/core/metadata/elect.h"
+#include "broker/core/shard/lease.h"
 #include "broker/core/shard/permit.h"
 #include "broker/core/shard/addresses.h"
 
@@ -176,7 +177,7 @@ void handle_metadata(struct node *n, struct request *r)
         request_refuse_memory(r);
         return;
     }
-    a->controller_id = node_is_isolated(n) ? -1 : node_controller(n, &at);
+    a->controller_id = lease_must_redirect(n) ? -1 : node_controller(n, &at);
     a->coordinator_id = coordinator_of(n);
     request_answer(r, &a->base);
 }

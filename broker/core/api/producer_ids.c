@@ -120,7 +120,7 @@ static void ask(struct producer_ids *p)
     q.node_id = n->o.node_id;
     q.broker_epoch = node_broker_epoch(n);
     p->asking = true;
-    node_call(n, &p->call);
+    node_call_for_client(n, &p->call);
 }
 
 static void serve(struct producer_ids *p)

@@ -4,6 +4,7 @@
 #include "broker/core/metadata/image.h"
 #include "broker/core/settings/config.h"
 #include "broker/core/settings/levels.h"
+#include "broker/core/shard/lease.h"
 #include "proto/base/check.h"
 #include "proto/base/mark.h"
 #include "proto/base/memory.h"
@@ -23,8 +24,6 @@ enum {
 THRESHOLD(HEARTBEAT_FAULTS_MAX, 4096, 1); /* and as many doubts */
 THRESHOLD(HEARTBEAT_TAILS_MAX, 16384, 1);
 
-/* How much of a session may pass unheard before a broker stops believing in itself. */
-enum { LEASE_PERCENT = 90 };
 /* A call may take half a session: who asks again within the rest of that was never silent
  * for long enough to be fenced. */
 enum { UNBROKEN_PERCENT = LEASE_PERCENT - 50 };
@@ -37,6 +36,8 @@ struct member_link {
     int64_t heard_ms;  /* when the newest answered call was sent; INT64_MIN: never */
     int64_t must_know; /* metadata: up to there it may have been fenced unheard */
     int64_t settings_offset; /* metadata: up to there settings had changed at heard_ms */
+    int64_t leadership_offset;  /* likewise, it had lost leaderships */
+    int64_t former_until_ms;    /* the lease that holds until that is applied */
     int64_t controller_applied; /* metadata: the controller's at heard_ms */
     int64_t due_ms;             /* of the next call */
     int64_t retry_ms;           /* the next pause after a failure */
@@ -125,7 +126,7 @@ static void member_link_watch_metadata(struct member_link *m, int64_t controller
 /* After a silence others may lead what this broker led, and its metadata does not tell
  * yet: what the controller knew when it answered comes first. */
 static void heard(struct member_link *m, int64_t applied, int64_t settings_offset,
-                  int64_t doubt_ms)
+                  int64_t leadership_offset, int64_t doubt_ms)
 {
     /* A controller that was deposed and does not know it would answer, too. */
     int64_t at_ms = m->sent.mono_ms - doubt_ms;
@@ -135,6 +136,8 @@ static void heard(struct member_link *m, int64_t applied, int64_t settings_offse
         m->must_know = applied;
     if (at_ms > m->heard_ms) {
         member_link_watch_metadata(m, applied);
+        m->former_until_ms = member_link_leads_until(m);
+        m->leadership_offset = leadership_offset > 0 ? leadership_offset : applied;
         m->heard_ms = at_ms;
         m->controller_applied = applied;
         m->settings_offset = settings_offset > 0 ? settings_offset : applied;
@@ -196,7 +199,7 @@ static void on_registered(struct peer_call *call)
                      "another process with node.id %lld runs on a copy of this data "
                      "directory; it cannot join while this one is up: stop it",
                      m->o.node_id);
-        heard(m, m->epoch + 1, 0, 0);
+        heard(m, m->epoch + 1, 0, 0, 0);
         m->due_ms = m->now.mono_ms;
         log_line(m, LOG_LEVEL_INFO, "broker_registered",
                  "registered with the controller (broker epoch %lld)", m->epoch);
@@ -254,7 +257,8 @@ static void on_heard(struct peer_call *call)
 
         m->retry_ms = RETRY_LEAST_MS;
         if (!m->stalled)
-            heard(m, a->applied_offset, a->settings_offset, a->doubt_ms);
+            heard(m, a->applied_offset, a->settings_offset, a->leadership_offset,
+                  a->doubt_ms);
         member_link_pass_comparison(m, a->clocks);
         m->may_stop = a->may_stop;
         m->due_ms = m->now.mono_ms + next_heartbeat(m);
@@ -577,6 +581,20 @@ static int64_t member_link_lease_end(const struct member_link *m, int64_t must_k
 int64_t member_link_heard_until(const struct member_link *m)
 {
     return member_link_lease_end(m, m->must_know);
+}
+
+int64_t member_link_leads_until(const struct member_link *m)
+{
+    const int64_t until_ms = member_link_heard_until(m);
+
+    return m->o.image->applied < m->leadership_offset && m->former_until_ms < until_ms
+               ? m->former_until_ms
+               : until_ms;
+}
+
+int64_t member_link_answered_until(const struct member_link *m)
+{
+    return member_link_lease_end(m, 0);
 }
 
 int64_t member_link_controller_applied(const struct member_link *m)

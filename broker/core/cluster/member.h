@@ -95,6 +95,11 @@ bool member_link_is_alone(const struct member_link *m);
  * fence this broker as silent. INT64_MIN: expired. Compare with the current time at each
  * use: the process may have been suspended. */
 int64_t member_link_heard_until(const struct member_link *m);
+/* Likewise, but a renewal counts only once the last lost leadership is applied. Until
+ * then the one before holds, so that a hand-over does not interrupt other partitions. */
+int64_t member_link_leads_until(const struct member_link *m);
+/* Likewise, whatever metadata is applied. */
+int64_t member_link_answered_until(const struct member_link *m);
 /* Likewise, until when the settings in this broker's metadata count as current. That does
  * not need the other metadata, which a full disk may keep it from storing. */
 int64_t member_link_settings_until(const struct member_link *m);

@@ -499,6 +499,7 @@ static void finish_heartbeat(struct task *t)
     h->answer.fenced = b->state == BROKER_FENCED;
     h->answer.applied_offset = c->o.image->applied;
     h->answer.settings_offset = c->o.image->settings_applied;
+    h->answer.leadership_offset = b->leadership_applied;
     h->answer.doubt_ms = quorum_doubt_ms(c->o.quorum, c->now);
     h->answer.may_stop = h->q->want_stop && b->state != BROKER_ACTIVE &&
                          may_stop(c, b->node_id) && others_know(c, b->node_id);

@@ -4,6 +4,7 @@
 #include "broker/core/cluster/controller_inner.h"
 #include "broker/core/cluster/findings.h"
 #include "broker/core/quorum/contact.h"
+#include "broker/core/shard/lease.h"
 #include "broker/core/shard/metrics.h"
 #include "broker/core/shard/node_state.h"
 #include "proto/base/memory.h"
@@ -200,7 +201,12 @@ void handle_describe_cluster(struct controller *c, struct request *r)
         status_answer_local(c, r, a);
         return;
     }
-    a->controller_id = node_is_isolated(r->node) ? -1 : quorum_leader(c->o.quorum, &at);
+    a->controller_id =
+        (lease_has_joined(r->node)
+             ? !lease_must_redirect(r->node)
+             : quorum_has_contact(c->o.quorum, r->node->now, controller_session_ms(c)))
+            ? quorum_leader(c->o.quorum, &at)
+            : -1;
     a->controller_epoch = quorum_epoch(c->o.quorum);
     for (size_t i = 0; i < image->broker_count; i++)
         if (!describe(c, r, &image->brokers[i], a->brokers[a->n_brokers++])) {

@@ -8,6 +8,7 @@
 #include "broker/core/gateway/publish_plan.h"
 #include "broker/core/metadata/image.h"
 #include "broker/core/settings/config.h"
+#include "broker/core/shard/lease.h"
 #include "broker/core/shard/permit.h"
 #include "proto/base/check.h"
 
@@ -383,7 +384,7 @@ static void publish_find_topic(struct publish *p)
     const struct topic *topic = image_topic(n->image, bytes_of(p->topic));
     enum status status;
 
-    if (!n->view.knows) {
+    if (!lease_has_joined(n)) {
         publish_await_metadata(p, STATUS_NOT_READY);
         return;
     }

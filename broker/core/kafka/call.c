@@ -166,6 +166,8 @@ static void finish(struct kafka_call *c)
 
 void kafka_answer(struct kafka_call *c, void *answer)
 {
+    if (kafka_redirect(c, answer))
+        return;
     c->answer = answer;
     finish(c);
 }
@@ -174,12 +176,4 @@ void kafka_hang_up(struct kafka_call *c, const char *why)
 {
     c->hang_up = why;
     finish(c);
-}
-
-bool kafka_hang_up_if_isolated(struct kafka_call *c)
-{
-    if (!node_is_isolated(c->node))
-        return false;
-    kafka_hang_up(c, "this broker has no controller, so the client must ask another one");
-    return true;
 }

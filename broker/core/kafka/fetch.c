@@ -147,15 +147,6 @@ static void tell_session(struct kafka_call *c, struct kafka_fetch_response *out)
     }
 }
 
-static bool fetch_response_has_error(const struct kafka_fetch_response *out)
-{
-    for (size_t t = 0; t < out->n_topics; t++)
-        for (size_t i = 0; i < out->topics[t].n_partitions; i++)
-            if (out->topics[t].partitions[i].error != 0)
-                return true;
-    return false;
-}
-
 static void on_fetched(struct kafka_call *c, struct kafka_ask *a)
 {
     const struct kafka_fetch_request *q = ((const struct fetching *)c->work)->question;
@@ -169,12 +160,7 @@ static void on_fetched(struct kafka_call *c, struct kafka_ask *a)
     out->endpoints = leaders.endpoints;
     out->n_endpoints = leaders.count;
     tell_session(c, out);
-    if (a->request.slice_count == 0 &&
-        (!node_has_lease(c->node) || fetch_response_has_error(out)) &&
-        kafka_hang_up_if_isolated(c))
-        fetch_session_end(fetch_sessions_of(c->node), out->session_id);
-    else
-        kafka_answer(c, out);
+    kafka_answer(c, out);
 }
 
 /* ---- the question --------------------------------------------------------------------

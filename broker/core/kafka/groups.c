@@ -116,10 +116,6 @@ static void on_coordinator(struct kafka_call *c, struct kafka_ask *a)
     const enum status st = a->request.status;
     struct kafka_coordinator none = {.node_id = -1, .host = "", .port = -1};
 
-    /* Only now, after the wait for the cluster: a starting broker is isolated until it
-     * has joined, and franz-go does not retry a connection's first request. */
-    if (kafka_hang_up_if_isolated(c))
-        return;
     if (st && st != STATUS_COORDINATOR_NOT_AVAILABLE) {
         none.error = kafka_group_error(st);
     } else if (key_type == KEY_TRANSACTION && !kafka_has_transactions(c)) {

@@ -160,9 +160,9 @@ struct kafka_named *kafka_rows_named(struct kafka_call *c, const char *const *na
 void kafka_answer(struct kafka_call *c, void *answer);
 /* No answer is possible: close the connection, as Kafka does. `why` is for the log. */
 void kafka_hang_up(struct kafka_call *c, const char *why);
-/* Hangs up and returns true if node_is_isolated. After an error code librdkafka would ask
- * this broker for metadata again, and never learn of the new leaders. */
-bool kafka_hang_up_if_isolated(struct kafka_call *c);
+/* For kafka_answer. While lease_must_redirect, hangs up and returns true if the answer
+ * has no records and would make the client ask this broker again. */
+bool kafka_redirect(struct kafka_call *c, const void *answer);
 
 /* Kafka's number for a status: our own, from 1000 on, have a nearest relative there. */
 int16_t kafka_error(int status);

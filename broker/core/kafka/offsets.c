@@ -94,8 +94,6 @@ static void on_listed(struct kafka_call *c, struct kafka_ask *a)
         for (size_t i = 0; i < topic->n_partitions; i++) {
             tell_offset(told(a, t, i), c->version, &topic->partitions[i],
                         &result->partitions[i]);
-            if (result->partitions[i].error != 0 && kafka_hang_up_if_isolated(c))
-                return;
         }
         result->n_partitions = topic->n_partitions;
     }

@@ -233,8 +233,6 @@ KAFKA_HANDLER(produce)
         KAFKA_NATIVE(Leat__ProduceRequest, leat__produce_request, c);
     struct bytes *batches = kafka_alloc(c, count_partitions(in) * sizeof *batches);
 
-    if (kafka_hang_up_if_isolated(c))
-        return;
     if (c->carrier->status) { /* too large: the front end has dropped its records */
         on_produced(c, &(struct kafka_ask){.request.status = c->carrier->status});
         return;

@@ -70,6 +70,9 @@ struct image_broker {
     bool draining;
     int64_t epoch;        /* offset of its newest registration */
     int64_t served_epoch; /* the newest under which this directory was active; 0: none */
+    /* No record from there on has taken a leadership from it. 0: as `applied`, after a
+     * snapshot. */
+    int64_t leadership_applied;
     struct uuid incarnation;
     struct uuid directory;
     struct endpoint at;

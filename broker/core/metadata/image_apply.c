@@ -129,6 +129,15 @@ static void partition_note_departure(struct image_partition *p, int64_t offset,
         }
 }
 
+static void image_note_lost_leadership(struct image *image, int32_t leader,
+                                       int64_t offset)
+{
+    struct image_broker *b = image_broker(image, leader);
+
+    if (b != NULL)
+        b->leadership_applied = offset + 1;
+}
+
 static enum status apply_partition(struct image *image, int64_t offset,
                                    const Leat__Metadata__Partition *r,
                                    const struct image_watcher *watcher)
@@ -168,6 +177,8 @@ static enum status apply_partition(struct image *image, int64_t offset,
     p->unclean_end = r->unclean_end;
     p->conflict_holder = r->conflict_holder;
     p->last_leader = r->last_leader;
+    if (!is_new && p->leader != r->leader)
+        image_note_lost_leadership(image, p->leader, offset);
     p->leader = r->leader;
     p->leader_epoch = r->leader_epoch;
     p->partition_epoch = r->partition_epoch;
@@ -392,6 +403,9 @@ enum status image_apply(struct image *image, int64_t offset, struct bytes record
     st = apply(image, offset, r, watcher);
     if (!st && offset >= 0) {
         image->applied = offset + 1;
+        /* The first record after a snapshot, which does not say when leaders changed. */
+        for (size_t i = 0; image->settings_applied == 0 && i < image->broker_count; i++)
+            image->brokers[i].leadership_applied = image->applied;
         if (image->settings_applied == 0 || image_record_changes_settings(r))
             image->settings_applied = image->applied;
     }

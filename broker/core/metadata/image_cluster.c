@@ -123,6 +123,7 @@ enum status image_apply_broker(struct image *image, int64_t offset,
     image_broker_free(b);
     b->state = BROKER_FENCED;
     b->epoch = epoch;
+    b->leadership_applied = offset + 1;
     if (!uuid_equal(b->directory, directory))
         b->served_epoch = r->served_epoch;
     b->incarnation = incarnation;

@@ -2,6 +2,7 @@
 #include "broker/core/mqtt/client_inner.h"
 
 #include "broker/core/settings/config.h"
+#include "broker/core/shard/lease.h"
 #include "broker/core/shard/metrics.h"
 #include "proto/base/check.h"
 #include "proto/base/memory.h"
@@ -367,7 +368,7 @@ void mqtt_client_tick(struct mqtt_client *c, bool has_new_metadata)
         c->host->is_silent(c->ctx))
         mqtt_client_close(c, (struct mqtt_error){MQTT_KEEP_ALIVE_TIMEOUT,
                                                  "no packet within the MQTT keep-alive"});
-    if (c->state == CLIENT_OPEN && node_cannot_route(c->node))
+    if (c->state == CLIENT_OPEN && lease_must_redirect(c->node))
         mqtt_client_close(c, mqtt_cannot_route);
     mqtt_subscriber_tick(c, has_new_metadata);
     mqtt_outbox_tick(c);

@@ -8,6 +8,7 @@
 #include "broker/core/mqtt/shard.h"
 #include "broker/core/records/partition.h"
 #include "broker/core/records/records.h"
+#include "broker/core/shard/lease.h"
 #include "proto/base/check.h"
 #include "proto/base/mark.h"
 #include "storage/store/store.h"
@@ -74,8 +75,8 @@ static void seal_on_shard(struct node *n, struct request *r)
     enum status st;
 
     if (p == NULL || p->machine != NULL || n->stopping || n->failed ||
-        !node_is_heard(n) || partition_ready(p) || p->in_sync_count < p->min_in_sync ||
-        store_admit(n->store) ||
+        !lease_may_answer_for(n, p->topic_id, p->number) || partition_ready(p) ||
+        p->in_sync_count < p->min_in_sync || store_admit(n->store) ||
         topic_is_restoring(image_topic_by_id(n->image, s->topic_id))) {
         request_refuse(r, STATUS_NOT_LEADER, NULL);
         return;

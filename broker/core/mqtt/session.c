@@ -5,6 +5,7 @@
 #include "broker/core/mqtt/coordinator.h"
 #include "broker/core/settings/config.h"
 #include "broker/core/settings/levels.h"
+#include "broker/core/shard/lease.h"
 #include "proto/base/check.h"
 #include "proto/base/mark.h"
 #include "proto/base/threshold.h"
@@ -111,8 +112,8 @@ static void session_on_connected(void *owner, const struct request *r)
                           &arena, &progress) ||
                (((Leat__MqttProgress *)progress)->metadata_offset >
                     c->node->image->applied &&
-                (session_waited_ms(c) < METADATA_MS ||
-                 !node_has_current_metadata(c->node)))) {
+                (session_waited_ms(c) < METADATA_MS || !lease_may_answer(c->node) ||
+                 node_image_is_behind(c->node)))) {
         session_retry(c);
     } else if (a->is_present && !mqtt_subscriber_reserve_session(
                                     c, (const Leat__MqttProgress *)progress)) {
@@ -176,7 +177,7 @@ static void session_try_connect(struct mqtt_client *c)
 
     if (c->shard->is_draining) {
         session_refuse(c, MQTT_UNAVAILABLE, "the broker is stopping");
-    } else if (node_cannot_route(n)) {
+    } else if (lease_must_redirect(n)) {
         mqtt_client_fail(c, mqtt_cannot_route);
     } else if (c->will != NULL && !mqtt_client_may(c, true, c->will->message.topic)) {
         session_refuse(c, MQTT_NOT_AUTHORIZED,
@@ -184,12 +185,13 @@ static void session_try_connect(struct mqtt_client *c)
     } else if (c->is_closed || session_waited_ms(c) >= CONNECT_MS) {
         session_refuse(c, MQTT_UNAVAILABLE,
                        "the coordinator of the MQTT session is not available; try again");
-    } else if (n->view.knows && (!has_level || (!has_coordinators &&
-                                                session_waited_ms(c) >= METADATA_MS))) {
+    } else if (lease_has_joined(n) &&
+               (!has_level ||
+                (!has_coordinators && session_waited_ms(c) >= METADATA_MS))) {
         c->session.is_local = true;
         c->session.expiry_s = 0;
         mqtt_client_accept(c, NULL);
-    } else if (n->view.knows && has_coordinators && node_is_heard(n)) {
+    } else if (lease_has_joined(n) && has_coordinators && lease_may_answer(n)) {
         session_send_connect(c);
     } else {
         session_retry(c);

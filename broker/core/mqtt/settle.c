@@ -6,6 +6,7 @@
 #include "broker/core/mqtt/coordinator_inner.h"
 
 #include "broker/core/mqtt/messages.h"
+#include "broker/core/shard/lease.h"
 #include "broker/core/shard/metrics.h"
 #include "proto/base/check.h"
 #include "proto/base/mark.h"
@@ -70,7 +71,7 @@ static void settle_send_seal(struct gateway_call *c)
 
     if (topic == NULL) {
         settle_end(j, c->node->now.mono_ms - j->session->heard_ms < MQTT_ASK_MS ||
-                              !node_has_current_metadata(c->node)
+                              !lease_may_answer(c->node) || node_image_is_behind(c->node)
                           ? SETTLED_NOTHING
                           : SETTLED_NOT_STORED);
         return;

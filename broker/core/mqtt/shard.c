@@ -3,6 +3,7 @@
 
 #include "broker/core/metadata/image.h"
 #include "broker/core/mqtt/client_inner.h"
+#include "broker/core/shard/lease.h"
 #include "proto/base/check.h"
 #include "proto/base/memory.h"
 
@@ -14,7 +15,8 @@ enum { TICK_MS = 1000, PAUSE_MS = 3 * TICK_MS };
 static void mqtt_on_tick(struct node *n, struct timer *t)
 {
     struct mqtt_shard *s = n->mqtt;
-    const bool is_unheard = !node_is_heard(n) || n->now.mono_ms - s->ticked_ms > PAUSE_MS;
+    const bool is_unheard =
+        !lease_may_answer(n) || n->now.mono_ms - s->ticked_ms > PAUSE_MS;
     const bool has_new_metadata = s->checked_metadata != n->image->applied;
     struct mqtt_client *c;
 

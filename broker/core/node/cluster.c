@@ -14,6 +14,7 @@
 #include "broker/core/node/inner.h"
 #include "broker/core/shard/addresses.h"
 #include "broker/core/quorum/contact.h"
+#include "broker/core/shard/lease.h"
 #include "proto/base/check.h"
 #include "proto/base/memory.h"
 
@@ -29,9 +30,9 @@ static bool views_differ(const struct cluster_view *a, const struct cluster_view
     return a->controller != b->controller || a->broker_epoch != b->broker_epoch ||
            a->heard_until_ms != b->heard_until_ms ||
            a->controller_applied != b->controller_applied ||
-           a->has_stalled_metadata != b->has_stalled_metadata ||
-           a->settings_until_ms != b->settings_until_ms || a->knows != b->knows ||
-           a->lacks_contact != b->lacks_contact || a->is_stuck != b->is_stuck ||
+           a->leads_until_ms != b->leads_until_ms ||
+           a->settings_until_ms != b->settings_until_ms ||
+           a->has_joined != b->has_joined || a->redirect_ms != b->redirect_ms ||
            a->controller_at.port != b->controller_at.port ||
            strcmp(a->controller_at.host, b->controller_at.host) != 0;
 }
@@ -50,6 +51,27 @@ static void tell_listeners(struct node *n)
             "only; the other brokers' addresses are available once " LEVEL_WAY);
 }
 
+/* The rules of shard/lease.h. */
+static void view_fill_lease(const struct node *n, struct cluster_view *v)
+{
+    const struct member_link *m = inner(n)->member;
+    const struct config *c = n->o.config;
+    const bool is_stuck = node_yields_for_hung_disk(n) || quorum_has_conflict(n->quorum);
+    const bool has_stalled = is_stuck || member_link_has_stalled_metadata(m);
+
+    v->has_joined = (lease_has_joined(n) || member_link_is_active(m)) && !is_stuck;
+    v->heard_until_ms = is_stuck ? INT64_MIN : member_link_heard_until(m);
+    v->leads_until_ms = has_stalled ? INT64_MIN : member_link_leads_until(m);
+    v->settings_until_ms = member_link_settings_until(m);
+    if (has_stalled)
+        v->redirect_ms = INT64_MIN;
+    else if (v->has_joined && !member_link_is_alone(m) &&
+             !quorum_has_contact(n->quorum, n->now,
+                                 config_number(c, CONFIG_BROKER_SESSION)))
+        v->redirect_ms =
+            member_link_answered_until(m) + config_number(c, CONFIG_QUORUM_FETCH_TIMEOUT);
+}
+
 static void look(struct node *n)
 {
     struct cluster_view view = {0};
@@ -59,17 +81,9 @@ static void look(struct node *n)
     view.registered_ms = n->view.registered_ms == 0 && view.broker_epoch >= 0
                              ? n->now.mono_ms
                              : n->view.registered_ms;
-    view.heard_until_ms = member_link_heard_until(inner(n)->member);
-    view.settings_until_ms = member_link_settings_until(inner(n)->member);
     view.controller_applied = member_link_controller_applied(inner(n)->member);
-    view.has_stalled_metadata = member_link_has_stalled_metadata(inner(n)->member);
-    view.lacks_contact = !quorum_has_contact(
-        n->quorum, n->now, config_number(n->o.config, CONFIG_BROKER_SESSION));
-    /* Metadata that cannot advance would keep clients from finding the new leaders. */
-    view.is_stuck = node_yields_for_hung_disk(n) || quorum_has_conflict(n->quorum);
-    view.knows =
-        (n->view.knows || member_link_is_active(inner(n)->member)) && !view.is_stuck;
-    if (view.knows)
+    view_fill_lease(n, &view);
+    if (view.has_joined)
         tell_listeners(n);
     if (!views_differ(&view, &n->view))
         return;

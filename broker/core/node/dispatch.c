@@ -9,6 +9,7 @@
 #include "broker/core/node/inner.h"
 #include "broker/core/node/relay.h"
 #include "broker/core/node/transactions.h"
+#include "broker/core/shard/lease.h"
 #include "broker/core/shard/metrics.h"
 
 #include "broker/core/cluster/controller.h"
@@ -52,7 +53,7 @@ static const struct dispatch_row routes[METRIC_API_MAX] = {
 /* The rules are incomplete until the metadata is, and so is the setting `acl`. */
 static bool dispatch_lacks_rules(const struct node *n, const struct request *r)
 {
-    return !n->view.knows && !quorum_is_active(n->quorum) && r->who != NULL &&
+    return !lease_has_joined(n) && !quorum_is_active(n->quorum) && r->who != NULL &&
            !r->who->is_super && (permit_is_enforced(r) || inner(n)->log_may_enforce_acls);
 }
 
@@ -83,7 +84,7 @@ static void run_on_controller(struct node *n, struct request *r)
         (r->row->api == RPC_DESCRIBE_CLUSTER &&
          REQUEST_AS(Leat__DescribeClusterRequest, r)->local) ||
         (route->where == ANYWHERE && (r->peer >= 0 || quorum_leader(n->quorum, &at) < 0 ||
-                                      (n->view.knows && node_is_isolated(n)))))
+                                      (lease_has_joined(n) && lease_must_redirect(n)))))
         dispatch_confirm_and_run(n, r);
     else
         request_forward(n, r);
@@ -120,10 +121,10 @@ void node_request(struct node *n, struct request *r, struct instant now)
         request_refuse(r, STATUS_CLUSTER_AUTHORIZATION_FAILED, NULL);
     else if (n->stopping)
         request_refuse(r, STATUS_SHUTTING_DOWN, NULL);
-    else if (!n->view.knows && r->peer < 0 && r->row->metadata != RPC_WAIT_NEVER) {
+    else if (!lease_has_joined(n) && r->peer < 0 && r->row->metadata != RPC_WAIT_NEVER) {
         if (!node_wait_early(n, r))
             request_refuse(r, STATUS_NOT_READY, NULL);
-    } else if (n->view.knows && (refusal = permit_request(r, &why)) != STATUS_OK)
+    } else if (lease_has_joined(n) && (refusal = permit_request(r, &why)) != STATUS_OK)
         request_refuse(r, refusal, why != NULL ? "%s" : NULL, why);
     else
         send_on(n, r, route);

@@ -6,6 +6,8 @@
  * no more. So patient requests wait, for a few seconds at most. */
 #include "broker/core/node/inner.h"
 
+#include "broker/core/shard/lease.h"
+
 enum { WAIT_MS = 5000 };
 
 static int64_t until(const struct request *r)
@@ -22,7 +24,8 @@ static void fire(struct node *n, struct timer *t)
 
 static bool is_over(const struct node *n, const struct request *r)
 {
-    return n->view.knows || n->view.is_stuck || n->stopping || until(r) <= n->now.mono_ms;
+    return lease_has_joined(n) || lease_must_redirect(n) || n->stopping ||
+           until(r) <= n->now.mono_ms;
 }
 
 bool node_wait_early(struct node *n, struct request *r)

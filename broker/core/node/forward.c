@@ -5,6 +5,7 @@
  * as far, so that the client finds here what it has made. */
 #include "broker/core/node/inner.h"
 #include "broker/core/quorum/quorum.h"
+#include "broker/core/shard/lease.h"
 #include "broker/core/shard/router.h"
 #include "proto/base/check.h"
 
@@ -141,7 +142,7 @@ void request_forward(struct node *n, struct request *r)
                               .client = r,
                               .done = on_forwarded};
     if (f->route.to < 0 || f->route.to == n->o.node_id ||
-        (n->view.knows && node_is_isolated(n))) {
+        (lease_has_joined(n) && lease_must_redirect(n))) {
         request_refuse(r, STATUS_NOT_CONTROLLER,
                        "the cluster has no controller at the moment; try again");
         return;

@@ -4,6 +4,7 @@
 #include "broker/core/group/coordinator.h"
 #include "broker/core/mqtt/coordinator.h"
 #include "broker/core/node/inner.h"
+#include "broker/core/shard/lease.h"
 #include "broker/core/shard/permit.h"
 #include "broker/core/shard/router.h"
 #include "proto/base/mark.h"
@@ -99,8 +100,8 @@ static void group_route_on_shard(struct node *n, struct request *r)
     const char *why;
     enum status refusal;
 
-    if (c == NULL ||
-        (r->row->api != RPC_GROUP_EXPORT && (!node_is_heard(n) || !n->view.knows)))
+    if (c == NULL || (r->row->api != RPC_GROUP_EXPORT &&
+                      (!lease_may_answer(n) || !lease_has_joined(n))))
         request_refuse(r, STATUS_NOT_COORDINATOR, NULL);
     else if ((refusal = permit_confirm(r, &why)) != STATUS_OK)
         request_refuse(r, refusal, why != NULL ? "%s" : NULL, why);
@@ -139,8 +140,9 @@ void handle_group(struct node *n, struct request *r)
             "MQTT sessions are possible once " LEVEL_WAY);
     else if (partition == COORDINATOR_SEVERAL)
         group_gather(n, r);
+    /* With stalled metadata it is behind, but still reaches the coordinators. */
     else if (partition == COORDINATOR_NONE ||
-             (may_forward && node_is_isolated(n) && !node_has_lease(n)))
+             (may_forward && lease_must_redirect(n) && !node_image_is_behind(n)))
         request_refuse(r, STATUS_NOT_COORDINATOR, NULL);
     else if (may_forward && leader != NULL && leader->node_id != n->o.node_id)
         group_forward_start(n, r, partition, leader->node_id);

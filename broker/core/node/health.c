@@ -3,9 +3,11 @@
 
 #include "broker/core/cluster/controller.h"
 #include "broker/core/cluster/findings.h"
+#include "broker/core/cluster/member.h"
 #include "broker/core/node/inner.h"
 #include "broker/core/quorum/contact.h"
 #include "broker/core/settings/config.h"
+#include "broker/core/shard/lease.h"
 #include "proto/base/check.h"
 #include "proto/base/memory.h"
 #include "proto/rpc/optional_id.h"
@@ -96,7 +98,7 @@ static bool health_has_controller(const struct health *h)
     struct endpoint at;
 
     return quorum_leader(n->quorum, &at) >= 0 &&
-           (node_has_lease(n) ||
+           (n->now.mono_ms < member_link_heard_until(inner(n)->member) ||
             quorum_has_contact(n->quorum, n->now, health_session_ms(h)));
 }
 
@@ -351,7 +353,7 @@ static void health_update(struct health *h)
     if (!health_has_controller(h))
         health_find_lost_quorum(h, &f);
     /* Before that, the metadata may be of any age. */
-    if (n->view.knows || quorum_is_active(n->quorum)) {
+    if (lease_has_joined(n) || quorum_is_active(n->quorum)) {
         findings_add_brokers(&f, n->image);
         controller_find_unreachable(n->controller, &f);
         health_find_voters(h, &f);

@@ -11,6 +11,7 @@
 #include "broker/core/node/security_checks.h"
 #include "broker/core/settings/config.h"
 #include "broker/core/settings/levels.h"
+#include "broker/core/shard/lease.h"
 #include "broker/core/shard/metrics.h"
 #include "proto/base/check.h"
 #include "broker/core/node/transactions.h"
@@ -203,7 +204,7 @@ static void housekeeping_report_lag(struct node *n, const char *group, const cha
 /* Right after an upgrade, a broker does not know the defaults of the others. */
 static enum settings_state housekeeping_settings_state(const struct node *n)
 {
-    if (n->now.mono_ms >= n->view.settings_until_ms)
+    if (!lease_may_delete(n))
         return SETTINGS_STALE;
     if (n->image->level >= LEVEL_OF_DELETION_SETTINGS)
         for (size_t i = 0; i < n->image->broker_count; i++)

@@ -59,6 +59,12 @@ struct inner {
     TAILQ_HEAD(, request) early;
     struct timer early_end;
 
+    struct redirect {
+        struct timer timer;
+        int64_t from_ms; /* for which the timer was set */
+        bool has_suspended_groups;
+    } redirect;
+
     size_t offline;       /* partitions whose log could not be opened */
     size_t offline_tried; /* the number of offline logs that the next retry skips */
     struct settings_restore {
@@ -154,6 +160,9 @@ void node_watch_disk(struct node *n, const struct store_stats *now);
 bool node_disk_hangs(const struct node *n); /* for this shard */
 /* Shard 0: the disk is full. */
 bool node_is_full(void *node);
+
+/* redirect.c */
+void node_redirect_turn(struct node *n);
 
 /* orphans.c: logs that a metadata snapshot has passed over; at each turn. */
 void node_remove_orphans(struct node *n);

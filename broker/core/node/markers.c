@@ -11,6 +11,7 @@
 #include "broker/core/records/records.h"
 #include "broker/core/records/registration.h"
 #include "broker/core/settings/levels.h"
+#include "broker/core/shard/lease.h"
 #include "proto/base/check.h"
 #include "proto/base/mark.h"
 #include "proto/base/memory.h"
@@ -44,7 +45,8 @@ struct markers {
 
 enum status markers_admit(const struct node *n, const struct partition *p)
 {
-    if (n->stopping || n->failed || !node_is_heard(n) || partition_ready(p))
+    if (n->stopping || n->failed || !lease_may_answer_for(n, p->topic_id, p->number) ||
+        partition_ready(p))
         return STATUS_NOT_LEADER;
     if (p->machine != NULL && !coordinator_is_ready(n->coordinators[p->number]))
         return STATUS_COORDINATOR_LOADING;

@@ -392,6 +392,7 @@ void node_turn_end(struct node *n, struct instant now)
         node_cluster_turn(n);
         dynamic_turn(n->dynamic);
     }
+    node_redirect_turn(n);
     node_tell_groups(n);
     node_groups_turn(n);
     node_remove_orphans(n);

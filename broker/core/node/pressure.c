@@ -51,18 +51,6 @@ bool node_disk_hangs(const struct node *n)
     return inner(n)->pressure.stalled_seconds >= HUNG_SECONDS;
 }
 
-/* Others lead by now, and clients should not wait for their own timeouts to ask. */
-static void pressure_release_clients(struct node *n)
-{
-    struct topic *topic;
-
-    for (size_t i = 0; (topic = map_next(&n->image->by_name, &i));)
-        for (int32_t k = 0; k < topic->partition_count; k++)
-            if (topic->partitions[k].local != NULL)
-                partition_abandon_waits(topic->partitions[k].local);
-    node_suspend_groups(n);
-}
-
 /* Counts ticks, not time: a process that was suspended has no disk to blame.
  * A frozen file system completes syncs and no writes. So while a journal write is under
  * way, a second with only a sync does not count as stalled, and does not end a stall. */
@@ -75,8 +63,6 @@ static void pressure_watch_hang(struct node *n, const struct store_stats *now)
         store_awaits_disk(n->store) && store_admit(n->store) != STATUS_DISK_FULL &&
         !inner(n)->pressure.was_full;
 
-    if (!is_stalled && node_disk_hangs(n))
-        node_follow_groups(n);
     inner(n)->pressure.written = written;
     inner(n)->pressure.synced = now->segment_syncs;
     inner(n)->pressure.stalled_seconds =
@@ -87,8 +73,6 @@ static void pressure_watch_hang(struct node *n, const struct store_stats *now)
     }
     MARK("a disk hangs");
     problem_begin(n, PROBLEM_DISK_HUNG, "", NULL);
-    if (!node_is_heard(n))
-        pressure_release_clients(n);
 }
 
 static void watch_space(struct node *n, const struct store_stats *now)

@@ -6,12 +6,13 @@
 #include "broker/core/cluster/member.h"
 #include "broker/core/node/inner.h"
 #include "broker/core/quorum/contact.h"
+#include "broker/core/shard/lease.h"
 
 #include <stdio.h>
 
 bool node_knows(const struct node *n)
 {
-    return n->view.knows;
+    return lease_has_joined(n);
 }
 
 bool node_is_ready(const struct node *n, char why[static 160])
@@ -38,12 +39,12 @@ bool node_is_ready(const struct node *n, char why[static 160])
                  "fenced until this broker's metadata is up to date: if this lasts, "
                  "check the network to the controller, broker %d",
                  v->controller);
-    else if (v->has_stalled_metadata)
+    else if (member_link_has_stalled_metadata(inner(n)->member))
         snprintf(why, 160,
                  "this broker's metadata does not advance: check its disk's free space, "
                  "and the network to the controller, broker %d",
                  v->controller);
-    else if (!node_has_lease(n))
+    else if (!lease_may_answer(n))
         snprintf(why, 160,
                  "the controller, broker %d, does not answer: check it and the network "
                  "to it; see peer.lost in the log",

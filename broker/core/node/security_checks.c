@@ -5,6 +5,7 @@
 #include "broker/core/quorum/quorum.h"
 #include "broker/core/settings/listener_config.h"
 #include "broker/core/shard/administrators.h"
+#include "broker/core/shard/lease.h"
 #include "broker/core/shard/node_state.h"
 #include "broker/core/shard/permit.h"
 #include "broker/core/shard/problems.h"
@@ -79,7 +80,7 @@ void security_checks_tick(struct node *n)
     snprintf(text, sizeof text, "'%.*s'", (int)invalid.len, (const char *)invalid.data);
     security_checks_report(n, PROBLEM_SUPER_USERS_INVALID, "",
                            invalid.len > 0 ? text : NULL);
-    if (!n->view.knows)
+    if (!lease_has_joined(n))
         return;
     security_checks_report(n, PROBLEM_ACL_OVERRULED, "", is_overruled ? "" : NULL);
     security_checks_report(n, PROBLEM_ACL_OFF, "",

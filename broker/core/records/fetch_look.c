@@ -6,6 +6,7 @@
 
 #include "broker/core/metadata/image.h"
 #include "broker/core/records/leader.h"
+#include "broker/core/shard/lease.h"
 #include "proto/base/check.h"
 #include "proto/base/mark.h"
 #include "proto/rpc/optional_id.h"
@@ -270,7 +271,7 @@ static void look_for_consumer(struct node *n, const struct fetch *f,
         part->upto -= part->unstable;
     /* A new leader may have that offset, and the consumer would reset its position. */
     if ((part->offset > log_end(p->log) || part->last_epoch > p->leader_epoch) &&
-        !node_has_current_metadata(n) && !fetch_is_for_repair(f)) {
+        !lease_may_answer(n) && !fetch_is_for_repair(f)) {
         part->status = STATUS_NOT_LEADER;
         return;
     }
@@ -298,10 +299,10 @@ static void look_for_consumer(struct node *n, const struct fetch *f,
         !fetch_is_for_repair(f))
         part->status = partition_settled(p);
     /* The consumer would wait here while a new leader has more. */
-    if (part->offset >= part->upto && node_is_isolated(n) &&
-        !node_has_partition_lease(n, p) && !fetch_is_for_repair(f))
+    if (part->offset >= part->upto && lease_must_redirect(n) &&
+        !lease_may_answer_for(n, p->topic_id, p->number) && !fetch_is_for_repair(f))
         part->status = STATUS_NOT_LEADER;
-    part->is_unsettled = part->status != STATUS_OK;
+    part->is_unsettled = part->status == STATUS_OFFSET_NOT_AVAILABLE;
     part->preferred_replica = nearer(n, f, part, p);
 }
 

@@ -8,6 +8,7 @@
 
 #include "broker/core/records/offsets_remote.h"
 #include "broker/core/records/records_inner.h"
+#include "broker/core/shard/lease.h"
 #include "proto/base/check.h"
 #include "proto/base/memory.h"
 #include "proto/base/threshold.h"
@@ -347,7 +348,8 @@ static enum status may_tell(const struct node *n, const struct offset_question *
         st = partition_check_epoch(p, q->known_epoch);
     if (st || (q->of_epoch == 0 && q->timestamp_ms == OFFSET_QUERY_EARLIEST))
         return st;
-    return node_has_partition_lease(n, p) ? partition_settled(p) : STATUS_NOT_LEADER;
+    return lease_may_answer_for(n, p->topic_id, p->number) ? partition_settled(p)
+                                                           : STATUS_NOT_LEADER;
 }
 
 /* Of an epoch from the future nothing is known. */

@@ -90,6 +90,7 @@ void partition_abandon_waits(struct partition *p)
 {
     answer_waiters(&p->waiting[ACK_LEADER], INT64_MAX, STATUS_NOT_LEADER);
     answer_waiters(&p->waiting[ACK_ALL], INT64_MAX, STATUS_NOT_LEADER);
+    tell_watchers(p, false);
 }
 
 void partition_await(struct partition *p, enum ack ack, struct ack_waiter *w)

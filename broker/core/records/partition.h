@@ -233,7 +233,7 @@ void partition_renewed(struct partition *p, struct log *log, int64_t offset);
 /* This broker stops: those who wait for other replicas will not hear of them here. */
 void partition_stop(struct partition *p);
 
-/* Another broker may lead by now: producers that wait hear NOT_LEADER. */
+/* Another broker may lead by now: producers hear NOT_LEADER, consumers wake up. */
 void partition_abandon_waits(struct partition *p);
 
 void partition_await(struct partition *p, enum ack ack, struct ack_waiter *w);

@@ -9,6 +9,7 @@
 #include "broker/core/settings/config.h"
 #include "broker/core/settings/levels.h"
 #include "broker/core/settings/topic_config.h"
+#include "broker/core/shard/lease.h"
 #include "broker/core/shard/metrics.h"
 #include "proto/base/check.h"
 #include "proto/base/crc32c.h"
@@ -208,7 +209,7 @@ static enum status append(struct node *n, struct produce_group *g,
 
     if (p == NULL)
         return node_absent(n, part->topic_id, part->partition);
-    if (!node_has_partition_lease(n, p)) {
+    if (!lease_may_answer_for(n, p->topic_id, p->number)) {
         MARK("a leader that is not heard refuses produce");
         return STATUS_NOT_LEADER;
     }
@@ -275,8 +276,9 @@ static enum status part_refusal(struct node *n, const struct produce_part *part,
         return refused;
     if (p == NULL)
         return node_absent(n, part->topic_id, part->partition);
-    return p->role == ROLE_LEADER && node_has_partition_lease(n, p) ? refused
-                                                                    : STATUS_NOT_LEADER;
+    return p->role == ROLE_LEADER && lease_may_answer_for(n, p->topic_id, p->number)
+               ? refused
+               : STATUS_NOT_LEADER;
 }
 
 bool produce_append(struct node *n, struct produce_group *g, size_t end,

@@ -98,14 +98,22 @@ bool produce_enter(struct node *n, struct produce_group *g)
     return false;
 }
 
+void produces_refuse_waiting(struct node *n, enum status why)
+{
+    struct room_wait *w;
+
+    while ((w = room_any(&n->records->room)) != NULL)
+        go_on(container_of(w, struct produce_group, room), why);
+}
+
 void produces_run(struct node *n)
 {
     const enum status refused = refusal(n);
     struct room_wait *w;
 
     look(n);
-    while (refused && (w = room_any(&n->records->room)) != NULL)
-        go_on(container_of(w, struct produce_group, room), refused);
+    if (refused)
+        produces_refuse_waiting(n, refused);
     while ((w = room_next(&n->records->room)) != NULL) {
         struct produce_group *g = container_of(w, struct produce_group, room);
 

@@ -73,17 +73,6 @@ struct partition *node_partition(const struct node *n, struct uuid topic_id,
     return node_next_partition(n, &last, topic_id, number);
 }
 
-bool node_has_partition_lease(const struct node *n, const struct partition *p)
-{
-    const struct topic *topic;
-
-    if (node_is_heard(n))
-        return true;
-    topic = image_topic_by_id(n->image, p->topic_id);
-    return node_has_lease(n) && topic != NULL &&
-           topic->partitions[p->number].replica_count == 1;
-}
-
 enum status node_absent(const struct node *n, struct uuid topic_id, int32_t number)
 {
     struct topic *topic = image_topic_by_id(n->image, topic_id);

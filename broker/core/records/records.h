@@ -19,6 +19,8 @@ void records_turn(struct node *n);
 bool records_are_ready(const struct node *n);
 /* The node stops: whoever waits is answered. */
 void records_stop(struct node *n);
+/* Those that wait for room in the journal. */
+void produces_refuse_waiting(struct node *n, enum status why);
 /* Had a producer to wait for room in the journal since the last call? */
 bool records_were_crowded(struct node *n);
 
@@ -31,9 +33,6 @@ struct partition *node_partition(const struct node *n, struct uuid topic_id,
 struct partition *node_next_partition(const struct node *n, const struct topic **last,
                                       struct uuid topic_id, int32_t number);
 enum status node_absent(const struct node *n, struct uuid topic_id, int32_t number);
-/* As node_is_heard. But no other broker takes over from a partition's only replica, so
- * that one is served with stalled metadata too. */
-bool node_has_partition_lease(const struct node *n, const struct partition *p);
 
 /* Requests that this room answers, inside the call or later. */
 void handle_produce(struct node *n, struct request *r);

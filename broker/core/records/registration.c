@@ -265,7 +265,7 @@ static void registration_call(struct registration_queue *q)
                            .header = &request.base,
                            .timeout_ms = CHECK_TIMEOUT_MS,
                            .done = registration_on_answer};
-    node_call(q->node, &q->call);
+    node_call_for_client(q->node, &q->call);
 }
 
 /* If the coordinator has no answer now, the checks behind the first do not ask again, so

@@ -5,6 +5,7 @@
 #include "broker/core/gateway/shared_fetch.h"
 #include "broker/core/metadata/image.h"
 #include "broker/core/rest/reading_share.h"
+#include "broker/core/shard/lease.h"
 #include "proto/base/amount.h"
 #include "proto/base/json_string.h"
 #include "proto/base/mark.h"
@@ -293,7 +294,8 @@ static enum status reading_take_result(struct reading *r, struct reading_partiti
         if (status == STATUS_UNKNOWN_LEADER_EPOCH ||
             status == STATUS_FENCED_LEADER_EPOCH) {
             status = STATUS_NOT_LEADER;
-            p->epoch_retries += node_has_current_metadata(r->call->gateway.node);
+            p->epoch_retries += lease_may_answer(r->call->gateway.node) &&
+                                !node_image_is_behind(r->call->gateway.node);
         }
         break;
     case READ_DIVERGED: reading_rewind(r, p, result); break;

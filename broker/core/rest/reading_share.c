@@ -4,6 +4,7 @@
 #include "broker/core/gateway/shared_fetch.h"
 #include "broker/core/metadata/image.h"
 #include "broker/core/rest/cursor.h"
+#include "broker/core/shard/lease.h"
 #include "broker/core/shard/permit.h"
 #include "proto/base/memory.h"
 
@@ -25,7 +26,7 @@ bool reading_may_share(const struct reading *r)
 {
     const struct gateway_call *g = &r->call->gateway;
 
-    return r->shares_fetches && node_is_heard(g->node) &&
+    return r->shares_fetches && lease_may_answer(g->node) &&
            permit_operations(g->carrier, ACL_TOPIC, bytes_of(r->call->names[0])) &
                1U << ACL_READ;
 }

@@ -3,6 +3,7 @@
  * /v1/stats: figures of topics, groups and brokers, written in slices. */
 #include "broker/core/rest/stats_routes.h"
 
+#include "broker/core/shard/lease.h"
 #include "broker/core/shard/permit.h"
 #include "proto/base/name.h"
 
@@ -25,9 +26,9 @@ bool rest_stats_are_available(struct rest_call *c)
 {
     const struct node *n = c->gateway.node;
 
-    if (n->stopping || !n->view.knows)
+    if (n->stopping || !lease_has_joined(n))
         rest_fail_status(c, n->stopping ? STATUS_SHUTTING_DOWN : STATUS_NOT_READY, NULL);
-    return !n->stopping && n->view.knows;
+    return !n->stopping && lease_has_joined(n);
 }
 
 bool rest_stats_failed(const struct stats *s)

@@ -5,6 +5,7 @@
 #include "broker/core/metadata/image.h"
 #include "broker/core/rest/cursor.h"
 #include "broker/core/rest/reading.h"
+#include "broker/core/shard/lease.h"
 
 #include <string.h>
 
@@ -75,6 +76,14 @@ static void stream_put(struct reading *r, int32_t partition, const struct record
     write_text(&r->call->out, "\n\n");
 }
 
+static bool stream_has_more(const struct reading *r)
+{
+    for (size_t i = 0; i < r->count; i++)
+        if (r->partitions[i].has_more)
+            return true;
+    return false;
+}
+
 /* Sends the output. False: the stream has ended. */
 static bool stream_flush(struct stream *stream)
 {
@@ -89,7 +98,7 @@ static bool stream_flush(struct stream *stream)
         writer_release(&c->out);
     stream->reading.is_paused = backlog > BACKLOG_BYTES_MAX;
     if (backlog == SIZE_MAX || c->gateway.node->stopping ||
-        node_cannot_route(c->gateway.node)) {
+        (lease_must_redirect(c->gateway.node) && !stream_has_more(&stream->reading))) {
         gateway_finish(&c->gateway);
         return false;
     }

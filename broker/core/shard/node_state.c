@@ -19,8 +19,6 @@ void timer_stop(struct node *n, struct timer *t)
     heap_remove(&n->timers, &t->at);
 }
 
-enum { ISOLATED_AFTER_MS = 2000 };
-
 int32_t node_controller(const struct node *n, struct endpoint *at)
 {
     *at = n->view.controller_at;
@@ -32,31 +30,9 @@ int64_t node_broker_epoch(const struct node *n)
     return n->view.broker_epoch;
 }
 
-bool node_has_lease(const struct node *n)
+bool node_image_is_behind(const struct node *n)
 {
-    return n->now.mono_ms < n->view.heard_until_ms;
-}
-
-bool node_is_heard(const struct node *n)
-{
-    return node_has_lease(n) && !n->view.has_stalled_metadata;
-}
-
-bool node_has_current_metadata(const struct node *n)
-{
-    return node_is_heard(n) && n->image->applied >= n->view.controller_applied;
-}
-
-bool node_is_isolated(const struct node *n)
-{
-    return n->view.has_stalled_metadata ||
-           (n->view.lacks_contact &&
-            n->view.heard_until_ms < n->now.mono_ms - ISOLATED_AFTER_MS);
-}
-
-bool node_cannot_route(const struct node *n)
-{
-    return n->view.has_stalled_metadata || n->view.is_stuck;
+    return n->image->applied < n->view.controller_applied;
 }
 
 bool node_is_known(const struct node *n)

@@ -53,21 +53,19 @@ struct node {
     struct slices slices; /* long work */
     int64_t worked;       /* bytes, in this turn, without a place there */
     struct heap timers;
+    LIST_HEAD(, client_call) client_calls; /* peer.c */
 
     /* What shard 0 told about the cluster. */
     struct cluster_view {
         int32_t controller;
         struct endpoint controller_at;
         int64_t broker_epoch;
-        int64_t registered_ms;     /* mono: when it first had one; 0: not yet */
-        int64_t heard_until_ms;    /* mono; see member_link_heard_until */
-        int64_t settings_until_ms; /* mono; see member_link_settings_until */
+        int64_t registered_ms; /* mono: when it first had one; 0: not yet */
         int64_t controller_applied;
-        bool has_stalled_metadata; /* see member_link_has_stalled_metadata */
-        bool knows; /* the metadata was complete since the start, and can advance */
-        bool lacks_contact; /* no controller has answered its metadata fetches for a
-                               session */
-        bool is_stuck;      /* it cannot advance, and waiting does not help */
+        /* Read only through lease.h. Times are monotonic; see cluster/member.h. */
+        int64_t heard_until_ms, leads_until_ms, settings_until_ms;
+        int64_t redirect_ms; /* from then on; 0: never */
+        bool has_joined;
     } view;
     /* What shard 0 told about the wall clock (node/clock.h). */
     struct clock_view {
@@ -117,19 +115,8 @@ struct node {
 int32_t node_controller(const struct node *n, struct endpoint *at);
 /* Of this broker's registration, -1 before the first. */
 int64_t node_broker_epoch(const struct node *n);
-/* The controller has answered a heartbeat lately: see member_link_heard_until. */
-bool node_has_lease(const struct node *n);
-/* It has a lease, and its metadata has not stalled: it may answer as a leader. */
-bool node_is_heard(const struct node *n);
-/* It is heard, and this shard has all metadata that the controller had then. The lease
- * alone does not show that: leaderships are also moved away from brokers that are up. */
-bool node_has_current_metadata(const struct node *n);
-/* It reaches no controller, and its lease expired longer ago than an election takes. Or
- * its metadata has stalled. The other brokers may have a controller and new leaders. */
-bool node_is_isolated(const struct node *n);
-/* Its metadata cannot advance, unlike the other brokers'. Gateways route by it, so their
- * clients must reconnect elsewhere. */
-bool node_cannot_route(const struct node *n);
+/* This shard lacks metadata that the controller had at the last heartbeat. */
+bool node_image_is_behind(const struct node *n);
 /* This shard's metadata includes the registration of this process, and so everything that
  * was committed before the start. */
 bool node_is_known(const struct node *n);
@@ -154,6 +141,10 @@ int64_t node_metrics_time_us(const struct node *n);
 
 /* Ask a broker, this one perhaps, as wire->call does. */
 void node_call(struct node *n, struct peer_call *c);
+/* The same for a call that a client waits for. */
+void node_call_for_client(struct node *n, struct peer_call *c);
+/* Those that went to other brokers up to `sent_ms` end now, as TIMED_OUT. */
+void node_abandon_client_calls(struct node *n, int64_t sent_ms);
 
 void node_log(struct node *n, enum log_level level, const char *event, const char *format,
               ...) __attribute__((format(printf, 4, 5)));

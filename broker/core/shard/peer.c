@@ -112,3 +112,54 @@ void node_call(struct node *n, struct peer_call *c)
     else
         n->o.wire->call(n->o.wire, c);
 }
+
+/* The wire keeps a copy of the call, so that the original can end earlier. */
+struct client_call {
+    struct peer_call copy;
+    struct peer_call *original; /* NULL: abandoned, and not in the list */
+    int64_t sent_ms;
+    LIST_ENTRY(client_call) link;
+};
+
+static void client_call_finish(struct client_call *c, const struct peer_call *result)
+{
+    struct peer_call *original = c->original;
+
+    LIST_REMOVE(c, link);
+    c->original = NULL;
+    original->status = result->status;
+    original->message = result->message;
+    original->answer = result->answer;
+    original->payload = result->payload;
+    original->done(original);
+}
+
+static void client_call_on_answer(struct peer_call *copy)
+{
+    struct client_call *c = container_of(copy, struct client_call, copy);
+
+    if (c->original != NULL)
+        client_call_finish(c, copy);
+    free(c);
+}
+
+void node_call_for_client(struct node *n, struct peer_call *call)
+{
+    struct client_call *c = must_alloc(sizeof *c);
+
+    *c = (struct client_call){.copy = *call, .original = call, .sent_ms = n->now.mono_ms};
+    c->copy.done = client_call_on_answer;
+    LIST_INSERT_HEAD(&n->client_calls, c, link);
+    node_call(n, &c->copy);
+}
+
+void node_abandon_client_calls(struct node *n, int64_t sent_ms)
+{
+    const struct peer_call failure = {.status = STATUS_TIMED_OUT, .message = ""};
+
+    for (struct client_call *c = LIST_FIRST(&n->client_calls), *next; c; c = next) {
+        next = LIST_NEXT(c, link);
+        if (c->sent_ms <= sent_ms && c->copy.to != n->o.node_id)
+            client_call_finish(c, &failure);
+    }
+}

@@ -3,6 +3,7 @@
 
 #include "broker/core/metadata/image.h"
 #include "broker/core/settings/config.h"
+#include "broker/core/shard/lease.h"
 #include "broker/core/shard/node_state.h"
 #include "proto/base/check.h"
 #include "proto/base/memory.h"
@@ -74,7 +75,7 @@ static void route_send_as_is(struct node *n, struct route *r)
 
     requester_attach(r->client, &requester, copy);
     r->call.header = copy;
-    n->o.wire->call(n->o.wire, &r->call);
+    node_call_for_client(n, &r->call);
     free(copy);
 }
 
@@ -97,7 +98,7 @@ static void route_send_enclosed(struct node *n, struct route *r)
     r->call.api = RPC_RELAY;
     r->call.header = &relay.base;
     r->call.request_payload = r->payload;
-    n->o.wire->call(n->o.wire, &r->call);
+    node_call_for_client(n, &r->call);
     writer_release(&packed);
 }
 
@@ -119,7 +120,7 @@ void route_send(struct node *n, struct route *r)
     }
     r->call.at = r->at != NULL ? *r->at : broker->at;
     if (r->client == NULL)
-        node_call(n, &r->call);
+        node_call_for_client(n, &r->call);
     else if (r->role == ROUTE_CONTROLLER)
         route_send_as_is(n, r);
     else
@@ -191,7 +192,7 @@ enum status route_result(const struct route *r, struct arena *arena,
 bool route_may_retry(struct request *client, enum status status, int64_t deadline_ms)
 {
     return status_is_retriable(status) && !client->node->stopping &&
-           !request_is_abandoned(client) &&
+           !lease_must_redirect(client->node) && !request_is_abandoned(client) &&
            client->node->now.mono_ms + ROUTE_RETRY_MS < deadline_ms;
 }
 

@@ -2,6 +2,7 @@
 #include "broker/core/stats/sampler.h"
 
 #include "broker/core/settings/config.h"
+#include "broker/core/shard/lease.h"
 #include "proto/base/check.h"
 
 enum { PERIOD_MIN_MS = 1000, NOT_READY_MS = 100, ITEMS_PER_MS = 4 };
@@ -78,7 +79,7 @@ static void sampler_on_timer(struct node *n, struct timer *t)
     CHECK(!s->is_running);
     if (n->stopping)
         return;
-    if (!n->view.knows) {
+    if (!lease_has_joined(n)) {
         timer_set(n, t, n->now.mono_ms + NOT_READY_MS);
         return;
     }

@@ -6,6 +6,7 @@
 
 #include "broker/core/coordinator/internal_topic.h"
 #include "broker/core/metadata/image.h"
+#include "broker/core/shard/lease.h"
 #include "proto/base/check.h"
 #include "proto/record/build.h"
 
@@ -117,7 +118,7 @@ static void lane_on_tick(struct event *e)
 
     world_set(&s->cluster.world, e,
               s->cluster.world.now + chance_range(&s->random, 100, 400) * MILLISECOND);
-    if (b->life == BROKER_UP && b->shards[0].node->view.knows)
+    if (b->life == BROKER_UP && lease_has_joined(b->shards[0].node))
         p = lane_partition(node_image(b->shards[0].node), l->number);
     lane_note_replicas(l, p);
     if (l->ask.call != NULL || l->is_paused || p == NULL || p->leader < 0)

@@ -4,6 +4,7 @@
 #include "broker/core/metadata/elect.h"
 #include "broker/core/quorum/quorum_inner.h"
 #include "broker/core/recovery/recovery.h"
+#include "broker/core/shard/lease.h"
 #include "proto/base/check.h"
 #include "proto/rpc/optional_id.h"
 #include "broker/core/balance/balance_plan.h"
@@ -50,7 +51,7 @@ static bool operator_sees_health(struct scene *s)
     for (int i = 0; i < scene_brokers(s); i++) {
         const struct sim_broker *b = &s->cluster.brokers[i];
 
-        if (b->life != BROKER_UP || !b->shards[0].node->view.knows ||
+        if (b->life != BROKER_UP || !lease_has_joined(b->shards[0].node) ||
             !image_is_active(image, sim_id(i)))
             return false;
         /* The ledger would take the log of a moved replica for a current one. */

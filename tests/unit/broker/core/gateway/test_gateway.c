@@ -582,9 +582,9 @@ END_TEST
 
 START_TEST(a_publish_waits_for_the_metadata_and_creates_its_topic)
 {
-    node->view.knows = false;
+    node->view.has_joined = false;
     client_begin(start_publish);
-    node->view.knows = true;
+    node->view.has_joined = true;
     pass_ms(ROUTE_RETRY_MS - STEP_MS);
     ck_assert_ptr_null(topic_of_broker_1());
     assert_publish_ends(STATUS_OK, NULL);

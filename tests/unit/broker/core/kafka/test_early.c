@@ -132,7 +132,7 @@ START_TEST(versions_are_answered_once_the_broker_has_joined)
     ck_assert_str_eq(hear(), "");
     n = fake_wire_node(w, 0);
     n->image->level = LEVEL_NEWEST;
-    n->view.knows = true;
+    n->view.has_joined = true;
     expect_transactions_offered();
     scene_end();
 }

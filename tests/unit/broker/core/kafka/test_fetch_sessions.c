@@ -228,7 +228,8 @@ START_TEST(a_session_ends_when_an_isolated_broker_hangs_up)
     fetch(0, 0, 0, 4, 0, NONE);
     id = answer()->session_id;
     ck_assert_int_ne(id, 0);
-    fake_wire_node(w, 0)->view.lacks_contact = true;
+    fake_wire_node(w, 0)->view.redirect_ms = INT64_MIN;
+    fake_wire_node(w, 0)->view.leads_until_ms = INT64_MIN;
     fake_wire_node(w, 0)->view.heard_until_ms = INT64_MIN;
     fetch(id, 1, 0, 0, 0, NONE);
     ck_assert_ptr_nonnull(strstr(heard, "the client must ask another one"));

@@ -547,8 +547,9 @@ static void lose_controller(int64_t lease_expired_ms)
 {
     struct cluster_view *view = &fake_wire_node(w, 0)->view;
 
-    view->lacks_contact = true;
-    view->heard_until_ms = fake_wire_now(w).mono_ms - lease_expired_ms;
+    view->heard_until_ms = view->leads_until_ms =
+        fake_wire_now(w).mono_ms - lease_expired_ms;
+    view->redirect_ms = view->heard_until_ms + 2001;
 }
 
 static bool was_sent_away(void)
@@ -609,7 +610,8 @@ START_TEST(with_stalled_metadata_only_a_failed_fetch_closes_the_connection)
     k = kafka_client_new(w);
     ask_create(w, "t", 1);
     fake_wire_run(w);
-    fake_wire_node(w, 0)->view.has_stalled_metadata = true;
+    fake_wire_node(w, 0)->view.leads_until_ms = INT64_MIN;
+    fake_wire_node(w, 0)->view.redirect_ms = INT64_MIN;
     fetch(11, &(struct ask){.offset = _i, .max_bytes = 1000}, 1, 0, 1000);
     ck_assert_int_eq(was_sent_away(), _i);
 }
@@ -623,8 +625,8 @@ START_TEST(a_starting_broker_names_the_coordinator_once_it_has_joined)
     scene_end();
     w = fake_wire_new(1);
     k = kafka_client_new(w);
-    lose_controller(2001);
-    fake_wire_node(w, 0)->view.knows = false;
+    lose_controller(0);
+    fake_wire_node(w, 0)->view.has_joined = false;
     find = KAFKA_ASK(k, find_coordinator_request, 1);
     find->key = "g";
     kafka_client_ask(k, KAFKA_FIND_COORDINATOR, 2, find);

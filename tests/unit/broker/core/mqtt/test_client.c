@@ -115,8 +115,8 @@ END_TEST
 
 static bool has_stale_metadata;
 
-bool __wrap_node_cannot_route(const struct node *n);
-bool __wrap_node_cannot_route(const struct node *n)
+bool __wrap_lease_must_redirect(const struct node *n);
+bool __wrap_lease_must_redirect(const struct node *n)
 {
     return has_stale_metadata;
 }

@@ -4,6 +4,7 @@
 #include "broker/core/group/operation/operation.h"
 #include "broker/core/node/inner.h"
 #include "broker/core/settings/config.h"
+#include "broker/core/shard/lease.h"
 #include "broker/core/shard/metrics.h"
 #include "storage/store/store_inner.h"
 #include "tests/support/sim_media.h"
@@ -560,10 +561,10 @@ START_TEST(a_broker_with_a_hung_disk_refuses_a_patient_request_at_once)
     send_patient_request(&c);
     ASSERT_CONTAINS(call_text(&c), "NOT_READY");
     call_release(&c);
-    ck_assert(node_cannot_route(fake_wire_node(fleet_wire(f, 2), 0)));
+    ck_assert(lease_must_redirect(fake_wire_node(fleet_wire(f, 2), 0)));
     simdisk_release(disk);
     fleet_pass_in_steps(f, 5000, 10);
-    ck_assert(!node_cannot_route(fake_wire_node(fleet_wire(f, 2), 0)));
+    ck_assert(!lease_must_redirect(fake_wire_node(fleet_wire(f, 2), 0)));
     send_patient_request(&c);
     ASSERT_CONTAINS(call_text(&c), "controller_id=1");
     call_release(&c);

@@ -3,6 +3,7 @@
  * What a broker reports and restores about its own replicas. Real storage. */
 #include "broker/core/metadata/image_deletion.h"
 #include "broker/core/node/inner.h"
+#include "broker/core/shard/lease.h"
 #include "storage/segment/damage.h"
 #include "storage/store/log/log_inner.h"
 #include "broker/core/shard/metrics.h"
@@ -184,7 +185,7 @@ START_TEST(a_broker_whose_metadata_lags_expires_only_by_current_settings)
     pass(10000);
     fleet_freeze(f, 3, false);
     pass(40000);
-    ck_assert_int_eq(node_has_lease(third()), _i);
+    ck_assert_int_eq(lease_may_answer_for(third(), p->topic_id, 0), _i);
     ck_assert_int_eq(log_start(p->log), _i ? 0 : 4);
 }
 END_TEST

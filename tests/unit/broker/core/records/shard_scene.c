@@ -312,7 +312,7 @@ void scene_open(int32_t partitions)
     n->view = (struct cluster_view){.controller = 3,
                                     .controller_at.port = 9003,
                                     .broker_epoch = 7,
-                                    .heard_until_ms = INT64_MAX};
+                                    .leads_until_ms = INT64_MAX};
     n->image = &scene.image;
     n->errands_last = &n->errands;
     n->records = records_new();

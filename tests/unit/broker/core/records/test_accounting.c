@@ -149,7 +149,7 @@ START_TEST(only_a_leader_with_a_lease_reports_its_full_disk)
 {
     scene.media->mood.full = true;
     if (_i == 1)
-        scene.node.view.heard_until_ms = 0;
+        scene.node.view.leads_until_ms = 0;
     if (_i == 2)
         scene_elect(2);
     if (_i == 3)

@@ -197,14 +197,14 @@ START_TEST(a_leader_that_may_not_know_the_end_says_so_only_there)
     p->min_in_sync = 2;
     ck_assert_int_eq(look_as_consumer(10, 0), STATUS_OK);
     if (_i)
-        scene.node.view = (struct cluster_view){.lacks_contact = true};
+        scene.node.view = (struct cluster_view){.redirect_ms = 1};
     else
         p->min_in_sync = 3;
     ck_assert_int_eq(look_as_consumer(9, 0), STATUS_OK);
     ck_assert(!part.is_unsettled);
     ck_assert_int_eq(look_as_consumer(10, 0),
                      _i ? STATUS_NOT_LEADER : STATUS_OFFSET_NOT_AVAILABLE);
-    ck_assert(part.is_unsettled);
+    ck_assert_int_eq(part.is_unsettled, !_i);
     request.peer = 3;
     ck_assert_int_eq(look_as_consumer(12, 0), STATUS_OK);
 }
@@ -213,21 +213,21 @@ END_TEST
 START_TEST(a_leader_without_a_lease_calls_no_offset_too_high)
 {
     ck_assert_int_eq(look_as_consumer(13, 0), STATUS_OFFSET_OUT_OF_RANGE);
-    scene.node.view.heard_until_ms = 0;
+    scene.node.view.leads_until_ms = 0;
     ck_assert_int_eq(look_as_consumer(13, 0), STATUS_NOT_LEADER);
     ck_assert_int_eq(look_as_consumer(13, 6), STATUS_NOT_LEADER);
     ck_assert_int_eq(look_as_consumer(3, 0), STATUS_OFFSET_OUT_OF_RANGE);
 }
 END_TEST
 
-START_TEST(a_leader_with_stale_metadata_calls_no_offset_too_high)
+START_TEST(a_leader_without_a_lease_calls_no_epoch_too_high)
 {
-    scene.node.view.controller_applied = scene.node.image->applied + 1;
+    scene.node.view.leads_until_ms = 0;
     ck_assert_int_eq(look_as_consumer(13, 0), STATUS_NOT_LEADER);
     ck_assert_int_eq(look_as_consumer(13, 6), STATUS_NOT_LEADER);
     ck_assert_int_eq(look_as_consumer(12, 0), STATUS_OK);
     ck_assert_int_eq(look_as_consumer(12, 99), STATUS_NOT_LEADER);
-    scene.node.view.controller_applied--;
+    scene.node.view.leads_until_ms = INT64_MAX;
     ck_assert_int_eq(look_as_consumer(12, 99), STATUS_OK);
     ck_assert(part.diverges);
     ck_assert_int_eq(look_as_consumer(13, 0), STATUS_OFFSET_OUT_OF_RANGE);
@@ -247,7 +247,7 @@ void add_tests(TCase *tc)
     tcase_add_test(tc, a_replica_needs_an_assignment_and_the_current_leader);
     tcase_add_test(tc, a_waiting_fetch_is_evidence_only_once);
     tcase_add_test(tc, a_leader_without_a_lease_calls_no_offset_too_high);
-    tcase_add_test(tc, a_leader_with_stale_metadata_calls_no_offset_too_high);
+    tcase_add_test(tc, a_leader_without_a_lease_calls_no_epoch_too_high);
     tcase_add_test(tc,
                    a_consumer_outside_the_log_is_told_a_divergence_if_it_names_an_epoch);
     tcase_add_test(tc, a_follower_serves_consumers_with_a_rack_while_it_is_in_sync);

@@ -108,7 +108,7 @@ START_TEST(a_leader_that_is_unsure_of_the_end_tells_only_the_start)
     scene_fill(p, 6, 12);
     scene_elect(1);
     if (_i)
-        scene.node.view.heard_until_ms = 0;
+        scene.node.view.leads_until_ms = 0;
     ck_assert_int_eq(look_up(OFFSET_QUERY_LATEST), refusal);
     ck_assert_int_eq(look_up(OFFSET_QUERY_EARLIEST), STATUS_OK);
     q.of_epoch = 2;
@@ -187,7 +187,7 @@ END_TEST
 START_TEST(a_leader_that_cannot_be_asked_is_not_available)
 {
     scene_elect(_i == 0 ? -1 : _i);
-    scene.node.view.heard_until_ms = 0;
+    scene.node.view.leads_until_ms = 0;
     query.anywhere = true;
     start_lookup(1005);
     if (_i == 2)

@@ -1,0 +1,34 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Whether this broker's knowledge of its cluster is current: four questions, for any
+ * shard. node/cluster.c computes their inputs on shard 0.
+ *
+ * An answered heartbeat renews the lease, counted from when it was sent. The answer names
+ * two metadata offsets: where this broker last lost a leadership, and where a setting
+ * last changed. The renewal counts for answering once the first is applied, and for
+ * deleting once the second is. */
+#pragma once
+
+#include "broker/core/shard/node_state.h"
+
+enum { LEASE_PERCENT = 90 }; /* of broker.session.timeout.ms */
+
+/* 1. It has been active since its start, so its metadata and ACLs were complete then.
+ * That outlasts the quorum, but not a hung disk or a metadata conflict. */
+bool lease_has_joined(const struct node *n);
+
+/* 2. It may answer as a leader or coordinator: the lease holds, and its metadata has not
+ * stalled. Committed records are served without that. */
+bool lease_may_answer(const struct node *n);
+/* The same for one existing partition. No other broker takes over from an only replica,
+ * so that needs only the heartbeats. */
+bool lease_may_answer_for(const struct node *n, struct uuid topic_id, int32_t partition);
+
+/* 3. Retention and compaction may run. A full disk may keep it from storing metadata, so
+ * only the settings must be current. */
+bool lease_may_delete(const struct node *n);
+
+/* 4. Clients must use another broker (node/redirect.c), because its metadata does not
+ * advance. Either it cannot be stored, or the broker has joined, reaches no controller,
+ * and its lease ended quorum.fetch.timeout.ms ago, which leaves time for an election. */
+bool lease_must_redirect(const struct node *n);
