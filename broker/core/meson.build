@@ -339,6 +339,7 @@ broker_core_sources = files(
   'shard/errand.c',
   'shard/inspect.c',
   'shard/lease.c',
+  'shard/lease_confirm.c',
   'shard/memory_account.c',
   'shard/memory_plan.c',
   'shard/node_state.c',

@@ -15,6 +15,7 @@
 #include "broker/core/shard/addresses.h"
 #include "broker/core/quorum/contact.h"
 #include "broker/core/shard/lease.h"
+#include "broker/core/shard/lease_confirm.h"
 #include "proto/base/check.h"
 #include "proto/base/memory.h"
 
@@ -299,6 +300,7 @@ enum status node_cluster_open(struct node *n, char why[static 256])
 
 void node_cluster_stop(struct node *n)
 {
+    lease_confirm_turn(n);
     member_link_stop(inner(n)->member);
     peer_watch_stop(inner(n)->peers);
     controller_stop(n->controller);
@@ -362,6 +364,7 @@ void node_cluster_turn(struct node *n)
     forwards_turn(n);
     clock_monitor_turn(inner(n)->clock_monitor, member_link_is_alone(inner(n)->member));
     look(n);
+    lease_confirm_turn(n);
 }
 
 void node_cluster_tick(struct node *n)

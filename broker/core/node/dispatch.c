@@ -10,6 +10,7 @@
 #include "broker/core/node/relay.h"
 #include "broker/core/node/transactions.h"
 #include "broker/core/shard/lease.h"
+#include "broker/core/shard/lease_confirm.h"
 #include "broker/core/shard/metrics.h"
 
 #include "broker/core/cluster/controller.h"
@@ -90,12 +91,52 @@ static void run_on_controller(struct node *n, struct request *r)
         request_forward(n, r);
 }
 
+/* Their answers may need no write, and must not come from a former leader. */
+static bool dispatch_needs_confirmed_lease(const struct request *r)
+{
+    const enum rpc_api api = (enum rpc_api)r->row->api;
+
+    return api == RPC_LIST_OFFSETS || api == RPC_OFFSET_FETCH ||
+           api == RPC_TRANSACTION_END || api == RPC_TRANSACTION_BARRIER ||
+           api == RPC_MQTT_SEAL;
+}
+
+struct held_request {
+    struct lease_wait wait;
+    struct request *request;
+};
+
+static void dispatch_on_lease_confirmed(struct node *n, struct errand *e)
+{
+    struct request *r = container_of(e, struct held_request, wait.errand)->request;
+
+    if (n->stopping)
+        request_refuse(r, STATUS_SHUTTING_DOWN, NULL);
+    else
+        routes[r->row->api].run(n, r);
+}
+
+static void dispatch_confirm_lease(struct node *n, struct request *r)
+{
+    struct held_request *h = request_alloc(r, sizeof *h);
+
+    if (h == NULL) {
+        request_refuse_memory(r);
+        return;
+    }
+    h->request = r;
+    if (lease_confirm(n, &h->wait, dispatch_on_lease_confirmed))
+        routes[r->row->api].run(n, r);
+}
+
 static void send_on(struct node *n, struct request *r, const struct dispatch_row *route)
 {
     change_audit_begin(r);
     if (route->where != HERE)
         route_adopt_client(r);
-    if (route->where == HERE)
+    if (dispatch_needs_confirmed_lease(r) && lease_may_answer(n))
+        dispatch_confirm_lease(n, r);
+    else if (route->where == HERE)
         route->run(n, r);
     else
         request_travel(

@@ -12,6 +12,7 @@
 #include "broker/core/records/registration.h"
 #include "broker/core/settings/levels.h"
 #include "broker/core/shard/lease.h"
+#include "broker/core/shard/lease_confirm.h"
 #include "proto/base/check.h"
 #include "proto/base/mark.h"
 #include "proto/base/memory.h"
@@ -22,6 +23,7 @@ enum { MARKERS_WAIT_MS = 3000 }; /* less than the coordinator waits */
 
 struct markers_shard {
     struct errand errand;
+    struct lease_wait lease;
     struct markers *all;
     struct node *node;
     struct timer deadline;
@@ -142,9 +144,9 @@ static enum status markers_write_row(struct node *n, struct markers *all, size_t
     return STATUS_REQUEST_TIMED_OUT;
 }
 
-static void markers_run_on_shard(struct node *n, struct errand *e)
+static void markers_write_rows(struct node *n, struct errand *e)
 {
-    struct markers_shard *shard = container_of(e, struct markers_shard, errand);
+    struct markers_shard *shard = container_of(e, struct markers_shard, lease.errand);
     struct markers *all = shard->all;
 
     shard->node = n;
@@ -155,6 +157,24 @@ static void markers_run_on_shard(struct node *n, struct errand *e)
         if (all->rows[i].shard == shard)
             all->answer.errors[i] = markers_write_row(n, all, i);
     markers_end_wait(shard);
+}
+
+/* Where no marker is appended, no follower confirms that this broker still leads. */
+static void markers_run_on_shard(struct node *n, struct errand *e)
+{
+    struct markers_shard *shard = container_of(e, struct markers_shard, errand);
+    bool appends_all = true;
+
+    for (size_t i = 0; i < shard->all->partitions.count; i++) {
+        const struct participant *at = &shard->all->partitions.items[i];
+        const struct partition *p =
+            node_partition(n, at->topic_id, participant_number(at));
+
+        if (p != NULL && p->machine == NULL && !markers_admit(n, p))
+            appends_all &= markers_may_append_unneeded(n, p);
+    }
+    if (appends_all || lease_confirm(n, &shard->lease, markers_write_rows))
+        markers_write_rows(n, &shard->lease.errand);
 }
 
 static void markers_on_return(struct node *n, struct errand *e)

@@ -267,6 +267,7 @@ static void node_free(struct node *n)
     memory_cancel(&n->batch_wait);
     map_release(&n->shared_fetches);
     heap_release(&n->timers);
+    free(n->lease_waits);
     image_release(n->image);
     free(n->image);
     free(inner(n));

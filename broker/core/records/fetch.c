@@ -297,6 +297,33 @@ static void note_shards(struct fetch *f)
     }
 }
 
+static void fetch_on_lease_confirmed(struct node *n, struct errand *e)
+{
+    struct fetch *f = container_of(e, struct fetch, lease.errand);
+
+    f->has_confirmed_lease = true;
+    if (n->stopping)
+        fetch_refuse(f, STATUS_SHUTTING_DOWN);
+    else
+        fetch_round(f);
+}
+
+/* False: another round follows. */
+static bool fetch_confirm_lease(struct fetch *f)
+{
+    bool is_beyond = false;
+
+    for (size_t i = 0; i < f->count && !f->has_confirmed_lease; i++)
+        is_beyond |=
+            f->parts[i].is_beyond &&
+            (f->parts[i].diverges || f->parts[i].status == STATUS_OFFSET_OUT_OF_RANGE);
+    if (!is_beyond || lease_confirm(f->node, &f->lease, fetch_on_lease_confirmed))
+        return true;
+    fetch_release_all(f);
+    fetch_reserve(f, 0, 0);
+    return false;
+}
+
 static void round_over(struct fetch *f)
 {
     struct node *n = f->node;
@@ -309,7 +336,7 @@ static void round_over(struct fetch *f)
     f->lead = NULL;
     f->need = 0;
     if (enough || is_cut(f)) {
-        if (!f->replica && !fetch_charge(f))
+        if (!f->replica && (!fetch_confirm_lease(f) || !fetch_charge(f)))
             return;
         timer_stop(n, &f->deadline);
         note_shards(f);

@@ -22,6 +22,7 @@
 
 #include "broker/core/metadata/image.h"
 #include "broker/core/records/records_inner.h"
+#include "broker/core/shard/lease_confirm.h"
 #include "storage/segment/transactions.h"
 
 struct fetch;
@@ -54,7 +55,8 @@ struct fetch_part {
     int64_t high_watermark;
     int64_t unstable; /* a consumer: so far below that is the last stable offset */
     int64_t log_start;
-    int64_t upto; /* what it may be given ends here; more wakes it */
+    int64_t upto;   /* what it may be given ends here; more wakes it */
+    bool is_beyond; /* a consumer: its position is past the log, or of a later epoch */
     bool diverges;
     int32_t diverging_epoch;
     int64_t diverging_end;
@@ -104,6 +106,8 @@ struct fetch {
     struct allowance allowance; /* for what this round reads */
     struct memory_hold hold;    /* MEMORY_WORK */
     struct memory_wait wait;
+    struct lease_wait lease; /* before a part is told that it `is_beyond` */
+    bool has_confirmed_lease;
     bool refused;         /* some part was, at the door */
     bool replica;         /* a follower asks, */
     int32_t node_id;      /* this one, */

@@ -270,8 +270,10 @@ static void look_for_consumer(struct node *n, const struct fetch *f,
     if (f->read_committed)
         part->upto -= part->unstable;
     /* A new leader may have that offset, and the consumer would reset its position. */
-    if ((part->offset > log_end(p->log) || part->last_epoch > p->leader_epoch) &&
-        !lease_may_answer(n) && !fetch_is_for_repair(f)) {
+    part->is_beyond =
+        (part->offset > log_end(p->log) || part->last_epoch > p->leader_epoch) &&
+        !fetch_is_for_repair(f);
+    if (part->is_beyond && !lease_may_answer(n)) {
         part->status = STATUS_NOT_LEADER;
         return;
     }
@@ -309,7 +311,7 @@ static void look_for_consumer(struct node *n, const struct fetch *f,
 void fetch_look(struct node *n, struct fetch_group *g, struct fetch_part *part,
                 struct partition *p)
 {
-    part->diverges = part->is_unsettled = false;
+    part->diverges = part->is_beyond = part->is_unsettled = false;
     part->preferred_replica = part->previous_epoch = 0;
     if (p == NULL) {
         part->status = node_absent(n, part->topic_id, part->partition);

@@ -6,7 +6,8 @@
  * An answered heartbeat renews the lease, counted from when it was sent. The answer names
  * two metadata offsets: where this broker last lost a leadership, and where a setting
  * last changed. The renewal counts for answering once the first is applied, and for
- * deleting once the second is. */
+ * deleting once the second is. The lease only bounds how stale an answer can be;
+ * guarantees rest on replication and on lease_confirm.h. */
 #pragma once
 
 #include "broker/core/shard/node_state.h"

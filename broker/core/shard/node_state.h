@@ -21,6 +21,7 @@ struct coordinator;
 struct dynamic;
 struct fetch_sessions;
 struct image;
+struct lease_waits;
 struct mqtt_shard;
 struct producer_ids;
 struct quorum;
@@ -100,6 +101,7 @@ struct node {
     struct controller *controller;
     struct dynamic *dynamic;
     struct producer_ids *producer_ids;
+    struct lease_waits *lease_waits; /* lease_confirm.c; NULL until it is needed */
 
     /* Kafka's, above the node: made when it is needed, and let go with the node. */
     struct fetch_sessions *fetch_sessions;

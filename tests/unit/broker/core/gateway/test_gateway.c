@@ -339,7 +339,7 @@ START_TEST(a_group_request_is_repeated_until_there_is_a_coordinator)
     }
     client_await_response();
     ck_assert_int_eq(client.status, STATUS_OK);
-    ck_assert_int_eq(client.took_ms, ROUTE_RETRY_MS);
+    ck_assert_int_eq(client.took_ms, ROUTE_RETRY_MS + 2 * STEP_MS); /* lease_confirm */
 }
 END_TEST
 

@@ -45,6 +45,7 @@ foreach name, how : {
   'groups_damage': sim_storage,
   'health': sim_storage,
   'problem_list': sim_storage,
+  'redirect': fake_storage,
   'replicas': sim_storage,
   'bad_answers': fake_storage,
   'snapshot_transfer': sim_storage,

@@ -242,7 +242,7 @@ static unsigned times(const char *text, const char *word)
     return count;
 }
 
-/* What only a leader may say; the answers are all refusals or none is. */
+/* What the lease alone allows; the answers are all refusals or none is. */
 static bool says_that_it_leads(int32_t node_id)
 {
     const struct ask_batch batch = {.records = 1, .bytes = 10, .time_ms = 100};
@@ -252,14 +252,13 @@ static bool says_that_it_leads(int32_t node_id)
     unsigned refused;
 
     said(node_id);
-    ask_list(fleet_wire(f, node_id), "t", 0, -1);
     ask_producers(fleet_wire(f, node_id), "t", 0);
     ask_produce(fleet_wire(f, node_id), &one);
     fleet_pass_ms(f, 1);
     text = said(node_id);
-    ck_assert_uint_eq(times(text, "\n"), 3);
+    ck_assert_uint_eq(times(text, "\n"), 2);
     refused = times(text, "error=NOT_LEADER");
-    ck_assert_msg(refused == 0 || refused == 3, "%s", text);
+    ck_assert_msg(refused == 0 || refused == 2, "%s", text);
     return strstr(text, "error=") == NULL;
 }
 
@@ -323,10 +322,10 @@ START_TEST(new_leader_does_not_tell_the_end_before_it_knows)
     said(3);
     ck_assert_str_eq(fleet_log(f, 3, "t"), "0..0/3");
     ask_list(fleet_wire(f, 3), "t", 0, -1);
-    fleet_pass_ms(f, 1);
+    fleet_pass_ms(f, 5);
     ck_assert_ptr_nonnull(strstr(said(3), "error=OFFSET_NOT_AVAILABLE"));
     ask_list(fleet_wire(f, 3), "t", 0, -2);
-    fleet_pass_ms(f, 1);
+    fleet_pass_ms(f, 5);
     ck_assert_ptr_null(strstr(said(3), "error"));
     fetch(3, "", 3, 0, 0); /* a consumer that was told more by the leader before */
     ck_assert_ptr_null(strstr(said(3), "error"));
@@ -334,7 +333,7 @@ START_TEST(new_leader_does_not_tell_the_end_before_it_knows)
     fleet_pass_ms(f, 3000); /* what the net has swallowed must time out first */
     ck_assert_str_eq(fleet_log(f, 3, "t"), "0..3/3");
     ask_list(fleet_wire(f, 3), "t", 0, -1);
-    fleet_pass_ms(f, 1);
+    fleet_pass_ms(f, 5);
     ck_assert_ptr_nonnull(strstr(said(3), "offset=3"));
 }
 END_TEST
