@@ -1,16 +1,13 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-"""What a cluster of three can do: cluster.py [PART...] [--kills N] [--seconds N] [--json]
+"""What a cluster of three can do: cluster.py [PART...] [--seconds N] [--json]
 
 On loopback, one machine for everything. Measures in one run, so that ratios mean something:
   - durable throughput, replicated three times, against one broker alone (they take turns),
   - how long a record takes to three replicas, alone and beside 10,000 idle partitions,
-  - how quickly a broker that was away catches up,
-  - how long partitions cannot be written to after kill -9 of a leader, after a graceful stop,
-    and how long nobody is controller after kill -9 of the one that is.
-Parts: throughput idle catch-up kill stop controller; without any, all of them. `kill --kills 30`
-takes four minutes.
-Pauses under 100 ms count as none. The programs are those of the newest build, or of
+  - how quickly a broker that was away catches up.
+Parts: throughput idle catch-up; without any, all of them.
+The programs are those of the newest build, or of
 LEAT_TEST_BUILD. A table, or one line of JSON. Nothing is judged here: `tests/run cluster` does.
 """
 import argparse
@@ -24,7 +21,7 @@ import time
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "system"))
 from leat_cluster import Cluster
-from leat_system import clean_environment, program, until
+from leat_system import until
 
 PARTITIONS = 6
 IDLE = 10000
@@ -117,74 +114,12 @@ def catch_up(figures):
         end(cluster)
 
 
-class Watch:
-    """The client that notes how long partitions cannot be written to."""
-
-    def __init__(self, cluster, seconds):
-        self.process = subprocess.Popen(
-            [program("gaps"), cluster.addresses, "load", str(PARTITIONS), str(seconds)],
-            stdout=subprocess.PIPE, stderr=subprocess.DEVNULL, text=True,
-            env=clean_environment())
-
-    def gaps(self):
-        return json.loads(self.process.communicate(timeout=600)[0])["gaps"]
-
-
-def outages(figures, name, strike, times, seconds_each=8):
-    cluster = a_cluster(3)
-    try:
-        cluster.create("load", PARTITIONS, 3)
-        watch = Watch(cluster, times * seconds_each + 2)
-        time.sleep(1)
-        struck = []
-        for _ in range(times):
-            began = time.monotonic()
-            node = cluster.node(cluster.leaders("load")[0])
-            struck.append(time.time() * 1000)
-            strike(node)
-            time.sleep(4)
-            node.start()
-            until(lambda: cluster.in_sync("load"), 60, "in sync again")
-            time.sleep(max(0, seconds_each - (time.monotonic() - began)))
-        gaps = watch.gaps()
-        longest = [max((g["ms"] for g in gaps if at - 50 <= g["from_ms"] < at + 4000), default=0)
-                   for at in struck]
-        figures.note(name, longest, "ms")
-    finally:
-        end(cluster)
-
-
-def controller(figures, times):
-    cluster = a_cluster(3)
-    try:
-        took = []
-        for _ in range(times):
-            victim = until(cluster.controller, 20, "a controller")
-            victim.kill()
-            began = time.monotonic()
-            until(cluster.controller, 20, "another controller")
-            took.append((time.monotonic() - began) * 1000)
-            victim.start()
-            time.sleep(1)
-        figures.note("no controller after kill -9", took, "ms")
-    finally:
-        end(cluster)
-
-
-PARTS = {
-    "throughput": lambda f, n: throughput(f),
-    "idle": lambda f, n: idle(f),
-    "catch-up": lambda f, n: catch_up(f),
-    "kill": lambda f, n: outages(f, "not writable after kill -9 of a leader", lambda b: b.kill(), n),
-    "stop": lambda f, n: outages(f, "not writable after a graceful stop", lambda b: b.stop(), n),
-    "controller": controller,
-}
+PARTS = {"throughput": throughput, "idle": idle, "catch-up": catch_up}
 
 
 def main():
     parser = argparse.ArgumentParser(description=__doc__.splitlines()[0])
     parser.add_argument("parts", nargs="*", metavar="PART", help=" ".join(PARTS))
-    parser.add_argument("--kills", type=int, default=10, help="how often, default 10")
     parser.add_argument("--seconds", type=int, default=5, help="of each load, default 5")
     parser.add_argument("--json", action="store_true", help="one line of JSON at the end")
     figures = Figures(parser.parse_args())
@@ -192,7 +127,7 @@ def main():
     if unknown:
         parser.error(f"no such part: {' '.join(sorted(unknown))}")
     for part in figures.options.parts or PARTS:
-        PARTS[part](figures, figures.options.kills)
+        PARTS[part](figures)
     if figures.options.json:
         print(json.dumps(figures.rows))
 

@@ -13,6 +13,7 @@ executable('journal_bench', 'journal_bench.c', dependencies: [disk_dep, storage_
 measuring = files('../../tools/leat/bench/histogram.c', '../../tools/leat/bench/probe.c')
 subdir('load')
 executable('libleat_load', 'libleat_load.c', measuring, dependencies: [leat_dep, proto_dep, threads], include_directories: root)
+executable('failover_libleat', 'failover/failover_libleat.c', dependencies: [leat_dep, proto_dep, threads], include_directories: root)
 
 # Where libfuse is installed.
 fuse = dependency('fuse3', required: false, include_type: 'system')

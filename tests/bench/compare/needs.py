@@ -13,7 +13,8 @@ from leat_build import ROOT, program
 
 RELEASE = ROOT / "build/release"
 TARGETS = ["broker/io/leatd", "tools/leat/leat", *(f"tests/bench/{name}" for name in (
-    "load/load", "load/bare_server", "libleat_load", "mqtt_load", "request_load"))]
+    "load/load", "load/bare_server", "libleat_load", "mqtt_load", "request_load",
+    "failover_libleat"))]
 NATS = "github.com/nats-io/nats-server/v2@v2.15.3"  # newer ones need Go 1.27
 CONFLUENT = "confluent-kafka==2.16.1"
 # Without librdkafka or libfuse, the loads that need them are left out.
