@@ -21,6 +21,7 @@ struct resolver {
     struct evdns_base *dns; /* made for the first name */
     unsigned pending;       /* lookups that libevent will come back about */
     bool stale;             /* the system's files are to be read again */
+    bool has_new_files; /* lookups fail until those with the old settings have ended */
     struct file_version versions[SYSTEM_FILES];
 };
 
@@ -121,18 +122,18 @@ static struct evdns_base *dns_of(struct resolver *r)
         const struct file_version now =
             file_version_of(system_files[i], (struct file_version){0});
 
-        r->stale |= !file_version_equal(&now, &r->versions[i]);
+        r->has_new_files |= !file_version_equal(&now, &r->versions[i]);
         r->versions[i] = now;
     }
-    if (r->dns != NULL && r->stale && r->pending == 0) {
+    if (r->dns != NULL && (r->stale || r->has_new_files) && r->pending == 0) {
         evdns_base_free(r->dns, 0);
         r->dns = NULL;
     }
     if (r->dns == NULL) {
-        r->stale = false;
+        r->stale = r->has_new_files = false;
         r->dns = read_system(r->base);
     }
-    return r->dns;
+    return r->has_new_files ? NULL : r->dns;
 }
 
 struct lookup *resolver_ask(struct resolver *r, const char *host, uint16_t port,
