@@ -21,7 +21,6 @@
 #include "broker/io/sys/log_sink.h"
 #include "broker/io/auth/logins.h"
 #include "broker/io/http/metrics_page.h"
-#include "broker/io/peer/cluster_probe.h"
 #include "broker/io/sys/process.h"
 #include "broker/io/sys/processors.h"
 #include "broker/io/sys/reload.h"
@@ -34,6 +33,7 @@
 #include <signal.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/auxv.h>
 #include <sys/eventfd.h>
 #include <sys/random.h>
 #include <unistd.h>
@@ -330,6 +330,29 @@ static void on_hangup(evutil_socket_t fd, short what, void *arg)
         NUM("files", reload_all(b->reload)));
 }
 
+/* Every shard, connection and proof has the old id, so the program starts again in this
+ * process. It has stored no record and no vote. */
+static void broker_adopt_cluster_id(struct broker *b)
+{
+    char why[256], text[UUID_TEXT];
+
+    CHECK(!b->told_ready);
+    uuid_format(b->adoption.id, text);
+    if (!data_dir_join(&b->dir, b->adoption.id, why)) {
+        SAY(INFO, "broker.cluster",
+            "the empty data directory takes the cluster id of the other brokers",
+            TEXT("cluster", text), TEXT("data", b->dir.path));
+        sink_flush();
+        if (b->temporary != NULL) /* --dev makes another directory */
+            setenv("LEAT_CLUSTER_ID", text, 1);
+        execv((const char *)getauxval(AT_EXECFN), b->options->argv);
+        snprintf(why, sizeof why, "start the broker again to use the new cluster id");
+    }
+    SAY(ERROR, "broker.start", why, TEXT("data", b->dir.path));
+    b->status = EXIT_FAILED;
+    event_base_loopbreak(b->base);
+}
+
 static void on_news(evutil_socket_t fd, short what, void *arg)
 {
     struct broker *b = arg;
@@ -338,7 +361,9 @@ static void on_news(evutil_socket_t fd, short what, void *arg)
     if (read(fd, &count, sizeof count) < 0)
         return;
     raise_format(b);
-    if (b->stage == STARTING)
+    if (b->stage <= SERVING && !b->told_ready && atomic_load(&b->adoption.is_decided))
+        broker_adopt_cluster_id(b);
+    else if (b->stage == STARTING)
         go_on_starting(b);
     else if (b->stage == SERVING)
         look_ready(b);
@@ -442,39 +467,6 @@ static bool open_data(struct broker *b)
     return false;
 }
 
-/* After a rotation the secret no longer gives the cluster's id, but the other brokers do.
- * Before the ports are open, so that brokers that start together do not wait for each
- * other. */
-static bool broker_adopt_cluster_id(struct broker *b)
-{
-    const struct peers_options options = {
-        .config = b->config,
-        .secret = &b->secret,
-        .certificates = b->certificates,
-        .node_id = (int32_t)config_number(b->config, CONFIG_NODE_ID),
-        .shard = b->count};
-    char why[256], text[UUID_TEXT];
-    struct uuid id;
-
-    if (config_text(b->config, CONFIG_CLUSTER_ID)[0] != '\0' ||
-        !controllers_are_others(b->bootstrap, b->bootstrap_count, options.node_id) ||
-        !data_dir_is_unused(&b->dir) ||
-        !cluster_probe_id(options, b->bootstrap, b->bootstrap_count, &id) ||
-        uuid_equal(id, b->dir.cluster_id))
-        return true;
-    if (data_dir_join(&b->dir, id, why)) {
-        SAY(ERROR, "broker.start", why, TEXT("data", b->dir.path));
-        return false;
-    }
-    secret_split(&b->secret, id);
-    b->secret.cluster_id = id;
-    uuid_format(id, text);
-    SAY(INFO, "broker.cluster",
-        "the empty data directory takes the cluster id of the other brokers",
-        TEXT("cluster", text), TEXT("data", b->dir.path));
-    return true;
-}
-
 /* What clients are told must be something they can connect to. */
 static void settle_advertised(struct broker *b)
 {
@@ -566,6 +558,11 @@ static void make_shards(struct broker *b)
 {
     b->shards = must_zalloc(b->count * sizeof *b->shards);
     b->quotas = quotas_new();
+    b->adoption = (struct cluster_adoption){
+        .controllers = b->bootstrap,
+        .count = b->bootstrap_count,
+        .self = (int32_t)config_number(b->config, CONFIG_NODE_ID),
+        .proven = must_zalloc((b->bootstrap_count + 1) * sizeof *b->adoption.proven)};
     for (unsigned i = 0; i < b->count; i++) {
         struct shard *s = &b->shards[i];
 
@@ -587,6 +584,7 @@ static void make_shards(struct broker *b)
             .bootstrap = b->bootstrap,
             .bootstrap_count = b->bootstrap_count,
             .has_other_cluster_id = b->has_other_cluster_id,
+            .adoption = &b->adoption,
             .machine = b->machine,
             .doors = &b->doors,
             .wake_fd = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK),
@@ -677,6 +675,7 @@ static void close_shards(struct broker *b)
         shard_release(s);
     }
     free(b->shards);
+    free(b->adoption.proven);
     quotas_free(b->quotas);
 }
 
@@ -741,7 +740,7 @@ int broker_run(struct options *o, int64_t started_us)
     b.count = shard_count(b.config);
     broker_open_budget(&b);
     if (!audit_file_open(config_text(b.config, CONFIG_AUDIT_FILE), b.reload) ||
-        !read_certificates(&b) || !broker_adopt_cluster_id(&b) ||
+        !read_certificates(&b) ||
         !first_users_open(&b.first_users, b.config, b.dir.path) ||
         !logins_open(&b.logins, b.config, &b.secret, b.dir.directory) ||
         !broker_open_decoder(&b))

@@ -9,6 +9,7 @@
 #include "broker/io/gateway/http_api.h"
 #include "broker/io/metrics_sample.h"
 #include "broker/io/net/door.h"
+#include "broker/io/peer/cluster_adoption.h"
 #include "broker/io/auth/first_users.h"
 #include "broker/io/auth/secret.h"
 
@@ -31,6 +32,7 @@ struct broker {
     size_t bootstrap_count;
     struct controllers_watch *controllers_watch;
     bool has_other_cluster_id; /* as in node_options */
+    struct cluster_adoption adoption;
     struct uuid incarnation;
     char *temporary; /* --dev */
     struct event_base *base;

@@ -40,7 +40,7 @@ broker_io_lib = static_library(
   'operators.c',
   'options.c',
   'peer/address_cache.c',
-  'peer/cluster_probe.c',
+  'peer/cluster_adoption.c',
   'peer/link.c',
   'peer/link_read.c',
   'peer/peers.c',

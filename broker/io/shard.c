@@ -7,6 +7,7 @@
 #include "broker/core/shard/problems.h"
 #include "broker/io/controllers_watch.h"
 #include "broker/io/net/certificates.h"
+#include "broker/io/peer/cluster_adoption.h"
 #include "broker/io/shard_recover.h"
 #include "broker/io/sys/clock.h"
 #include "broker/io/sys/fatal.h"
@@ -27,6 +28,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/random.h>
+#include <sys/eventfd.h>
 #include <unistd.h>
 
 enum {
@@ -42,10 +44,8 @@ enum {
 
 static void report(struct shard *s, enum shard_state state)
 {
-    const uint64_t one = 1;
-
     atomic_store(&s->state, (int)state);
-    CHECK(write(s->news_fd, &one, sizeof one) == sizeof one);
+    CHECK(eventfd_write(s->news_fd, 1) == 0);
 }
 
 enum shard_state shard_state(const struct shard *s)
@@ -363,11 +363,10 @@ static void shard_write_metrics(void *ctx, struct writer *out)
 /* The directory's identity is the main thread's. */
 static void on_format(void *ctx, unsigned format)
 {
-    const uint64_t one = 1;
     struct shard *s = ctx;
 
     atomic_store(&s->format_wanted, format);
-    CHECK(write(s->news_fd, &one, sizeof one) == sizeof one);
+    CHECK(eventfd_write(s->news_fd, 1) == 0);
 }
 
 static void follow_format(struct shard *s)
@@ -425,6 +424,15 @@ static enum status open_node(struct shard *s)
     return node_open(&s->node, &options, source, clock_now(), s->why);
 }
 
+static void shard_on_other_cluster_id(void *ctx, int32_t node_id, struct uuid id)
+{
+    struct shard *s = ctx;
+
+    if (s->index == 0 && config_text(s->config, CONFIG_CLUSTER_ID)[0] == '\0' &&
+        node_is_unused(s->node) && cluster_adoption_count(s->adoption, node_id, id))
+        CHECK(eventfd_write(s->news_fd, 1) == 0);
+}
+
 static void open_peers(struct shard *s)
 {
     const struct peers_options options = {
@@ -437,6 +445,8 @@ static void open_peers(struct shard *s)
         .cluster_id = s->cluster_id,
         .node_id = (int32_t)config_number(s->config, CONFIG_NODE_ID),
         .shard = s->index,
+        .on_other_cluster_id = shard_on_other_cluster_id,
+        .ctx = s,
     };
 
     s->peers = peers_new(&options);
@@ -592,7 +602,6 @@ static void let_time_pass(struct shard *s)
 /* What the main thread asks the node about. */
 static void publish(struct shard *s)
 {
-    const uint64_t one = 1;
     char why[160];
     bool ready = node_is_ready(s->node, why);
     bool caught_up = ready && node_has_caught_up(s->node, why);
@@ -608,7 +617,7 @@ static void publish(struct shard *s)
         return;
     atomic_store(&s->is_ready, ready);
     atomic_store(&s->may_stop, may_stop);
-    CHECK(write(s->news_fd, &one, sizeof one) == sizeof one);
+    CHECK(eventfd_write(s->news_fd, 1) == 0);
 }
 
 /* Commit, or let some more come first. */
@@ -622,13 +631,12 @@ static void end_node_turn(struct shard *s)
 static void shard_end_mqtt(struct shard *s)
 {
     enum { END_MQTT_MS = 2000 };
-    const uint64_t one = 1;
 
     if (s->ending_mqtt_ms == 0)
         s->ending_mqtt_ms = s->now.mono_ms;
     if ((mqtt_drain(s->node) || s->now.mono_ms - s->ending_mqtt_ms >= END_MQTT_MS) &&
         !atomic_exchange(&s->has_ended_mqtt, true))
-        CHECK(write(s->news_fd, &one, sizeof one) == sizeof one);
+        CHECK(eventfd_write(s->news_fd, 1) == 0);
 }
 
 static void turn(struct shard *s)

@@ -68,6 +68,7 @@ struct shard {
     struct controllers_watch *controllers_watch;
     size_t bootstrap_count;
     bool has_other_cluster_id;
+    struct cluster_adoption *adoption;
     uint64_t seed, journal_seed;
     const char *machine; /* its name */
     struct doors *doors; /* shard 0 listens at them */

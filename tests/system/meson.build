@@ -62,6 +62,7 @@ foreach name, how : {
   'cluster/test_absent_replica': [['cluster'], 1],
   'cluster/test_broker_zero': [['cluster'], 1],
   'cluster/test_cluster': [['cluster'], 4],
+  'cluster/test_cluster_id': [['cluster'], 1],
   'cluster/test_damaged_groups': [['cluster'], 1],
   'cluster/test_dead_process': [['cluster'], 1],
   'cluster/test_disks': [['cluster'], 2],

@@ -373,7 +373,7 @@ static void health_check_directory(const struct health *h)
     char id[UUID_TEXT];
 
     if (!h->lacks_controller || !n->o.has_other_cluster_id || n->o.bootstrap_count < 2 ||
-        quorum_has_written_voters(n->quorum)) {
+        quorum_has_written_voters(n->quorum) || quorum_opened_end(n->quorum) == 0) {
         problem_end(n, PROBLEM_DIRECTORY_RAN_ALONE, "");
         return;
     }

@@ -107,6 +107,11 @@ void node_look_behind(struct node *n)
         "all replicas on this broker are in sync, for the first time since its start");
 }
 
+bool node_is_unused(const struct node *n)
+{
+    return quorum_epoch(n->quorum) == 0 && quorum_opened_end(n->quorum) == 0;
+}
+
 bool node_has_caught_up(const struct node *n, char why[static 160])
 {
     why[0] = '\0';

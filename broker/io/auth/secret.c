@@ -104,6 +104,13 @@ static const struct secret *current(const struct secret *s)
     return newest != NULL ? newest : s;
 }
 
+void secret_copy(struct secret *to, const struct secret *from)
+{
+    from = current(from);
+    to->len = from->len;
+    memcpy(to->bytes, from->bytes, from->len);
+}
+
 static void read_again(void *ctx)
 {
     struct secret *s = ctx, *fresh = must_zalloc(sizeof *fresh);

@@ -41,6 +41,8 @@ void secret_split(struct secret *s, struct uuid cluster_id);
  * so. `path` and `s` live as long as `r`. */
 void secret_watch(struct secret *s, const char *path, struct uuid cluster_id,
                   struct reload *r);
+/* The bytes that were last read, from any thread. */
+void secret_copy(struct secret *to, const struct secret *from);
 void secret_release(struct secret *s);
 /* The cluster id that follows from it. */
 struct uuid secret_cluster_id(const struct secret *s);

@@ -171,9 +171,7 @@ static bool is_of_no_concern(const char *name)
            !strcmp(name, "lost+found") || !strcmp(name, "identity.tmp");
 }
 
-/* `except`: a name that does not count either. */
-static enum status must_be_empty(const char *path, const char *except,
-                                 char why[static 256])
+static enum status must_be_empty(const char *path, char why[static 256])
 {
     DIR *dir = opendir(path);
     enum status st = STATUS_OK;
@@ -182,7 +180,7 @@ static enum status must_be_empty(const char *path, const char *except,
     if (dir == NULL)
         return trouble("the data directory cannot be read", why);
     for (errno = 0; !st && (e = readdir(dir)) != NULL; errno = 0) {
-        if (is_of_no_concern(e->d_name) || !strcmp(e->d_name, except))
+        if (is_of_no_concern(e->d_name))
             continue;
         snprintf(why, 256,
                  "the directory is not empty ('%.100s'), and it is not a data directory "
@@ -284,7 +282,7 @@ static enum status identify(struct data_dir *d, struct uuid fresh, struct uuid d
     }
     if (errno != ENOENT)
         return trouble("the data directory's identity file cannot be opened", why);
-    st = must_be_empty(d->path, "", why);
+    st = must_be_empty(d->path, why);
     if (st)
         return st;
     d->created = true;
@@ -354,13 +352,6 @@ enum status data_dir_raise(struct data_dir *d, int version, char why[static 256]
     if (st)
         d->version = before;
     return st;
-}
-
-bool data_dir_is_unused(const struct data_dir *d)
-{
-    char why[256];
-
-    return !must_be_empty(d->path, "identity", why);
 }
 
 enum status data_dir_join(struct data_dir *d, struct uuid cluster_id,

@@ -32,8 +32,6 @@ STATUS_MUST_CHECK enum status data_dir_open(struct data_dir *d, const char *path
  * disk when this returns; nothing of the format may be written before. */
 STATUS_MUST_CHECK enum status data_dir_raise(struct data_dir *d, int version,
                                              char why[static 256]);
-/* No broker has run on it: it holds nothing but its identity. */
-bool data_dir_is_unused(const struct data_dir *d);
 /* An unused directory gets another cluster's id; on disk when this returns. */
 STATUS_MUST_CHECK enum status data_dir_join(struct data_dir *d, struct uuid cluster_id,
                                             char why[static 256]);

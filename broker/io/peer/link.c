@@ -99,7 +99,7 @@ static void look_up(struct link *l);
 
 void link_break(struct link *l, enum status status, const char *why)
 {
-    if (why != NULL && l->peers->o.on_cluster_id == NULL)
+    if (why != NULL)
         tell(l, why);
     close_socket(l);
     l->in_clear = false;

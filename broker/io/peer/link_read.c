@@ -42,19 +42,20 @@ static const char *check_hello(struct link *l, const Leat__HelloResponse *h,
 }
 
 /* How the secret's file is split depends on the cluster's id. */
-static const char *link_report_cluster_id(struct link *l, const Leat__HelloResponse *h)
+static void link_report_cluster_id(struct link *l, const Leat__HelloResponse *h)
 {
     const struct peers_options *o = &l->peers->o;
     struct uuid *id = &l->acquaintance.cluster_id;
-    struct secret secret = *o->secret;
+    struct secret secret = {0};
 
-    if (uuid_from((struct bytes){h->cluster_id.data, h->cluster_id.len}, id)) {
-        secret_split(&secret, *id);
-        if (check_hello(l, h, &secret) == NULL)
-            o->on_cluster_id(o->ctx, *id);
-    }
+    if (!uuid_from((struct bytes){h->cluster_id.data, h->cluster_id.len}, id) ||
+        uuid_equal(*id, o->cluster_id))
+        return;
+    secret_copy(&secret, o->secret);
+    secret_split(&secret, *id);
+    if (check_hello(l, h, &secret) == NULL)
+        o->on_other_cluster_id(o->ctx, h->node_id, *id);
     explicit_bzero(&secret, sizeof secret);
-    return "only the cluster's id was asked for";
 }
 
 static void take_refusal(struct link *l, struct bytes header)
@@ -85,9 +86,9 @@ static void take_hello(struct link *l, struct bytes header)
     if (!rpc_unpack(&leat__hello_response__descriptor, header, &arena, &m)) {
         const Leat__HelloResponse *hello = (const void *)m;
 
-        why = l->peers->o.on_cluster_id != NULL
-                  ? link_report_cluster_id(l, hello)
-                  : check_hello(l, hello, l->peers->o.secret);
+        why = check_hello(l, hello, l->peers->o.secret);
+        if (why != NULL && l->peers->o.on_other_cluster_id != NULL)
+            link_report_cluster_id(l, hello);
     }
     arena_release(&arena);
     if (why == NULL)

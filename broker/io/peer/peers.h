@@ -33,9 +33,8 @@ struct peers_options {
     struct uuid cluster_id;
     int32_t node_id;
     unsigned shard;
-    /* If set, links only greet: each reports the cluster id with which its broker has
-     * proved the secret, and its calls fail. Failures are not logged. */
-    void (*on_cluster_id)(void *ctx, struct uuid id);
+    /* May be NULL. That broker has proved the secret with another cluster id. */
+    void (*on_other_cluster_id)(void *ctx, int32_t node_id, struct uuid id);
     void *ctx;
 };
 

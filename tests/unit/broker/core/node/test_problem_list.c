@@ -315,7 +315,11 @@ START_TEST(a_directory_that_ran_alone_is_named_when_no_other_broker_accepts_it)
     n->quorum->voters.configured = true;
     n->quorum->voters.count = 1;
     fleet_pass_ms(f, 2000);
+    ck_assert_uint_eq(problems(PROBLEM_DIRECTORY_RAN_ALONE), 0); /* it started empty */
+    n->quorum->opened_end = 1;
+    fleet_pass_ms(f, 2000);
     ASSERT_CONTAINS(status(true), "directory_ran_alone");
+    ck_assert(!node_is_unused(n));
 }
 END_TEST
 
