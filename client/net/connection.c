@@ -20,6 +20,8 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
+enum { LOOKUP_WAIT_MS = 1000 }; /* until the last resolved address is used */
+
 /* ---- requests ---- */
 
 static void request_free(struct request *r)
@@ -411,6 +413,12 @@ static void take_route(struct connection *c, const struct route *route)
     enum status st = route->status;
 
     c->socket.fd = route->fd;
+    if (route->address.len > 0)
+        c->resolved = route->address;
+    if (route->is_unanswered && c->resolved.len > 0 &&
+        (c->socket.fd = route_connect(&c->resolved)) >= 0)
+        st = STATUS_OK;
+    timer_set_at(c->engine, &c->timer, c->connect_deadline_ms);
     if (!st)
         st = engine_watch(c->engine, &c->socket, EPOLLOUT);
     if (st)
@@ -422,10 +430,12 @@ static void on_found(void *owner, const struct route *route)
     struct connection *c = owner;
 
     c->lookup = NULL;
-    if (c->state == CONNECTION_CONNECTING && !c->lost_pending)
+    if (c->state == CONNECTION_CONNECTING && !c->lost_pending && c->socket.fd < 0) {
         take_route(c, route);
-    else if (route->fd >= 0)
+    } else if (route->fd >= 0) {
         close(route->fd); /* it took too long */
+        c->resolved = route->address;
+    }
 }
 
 static void connect_now(struct connection *c)
@@ -434,12 +444,15 @@ static void connect_now(struct connection *c)
     char host[CONNECTION_HOST_MAX];
     uint16_t port = c->port;
     unsigned attempt = c->failures;
+    int64_t wait_ms = conf_number(c->conf, CONF_CONNECT_TIMEOUT);
 
     memcpy(host, c->host, sizeof host);
     c->state = CONNECTION_CONNECTING;
     c->tcp_up = false;
-    timer_set_at(c->engine, &c->timer,
-                 engine_now_ms() + conf_number(c->conf, CONF_CONNECT_TIMEOUT));
+    c->connect_deadline_ms = engine_now_ms() + wait_ms;
+    if (c->resolved.len > 0)
+        wait_ms = wait_ms / 2 < LOOKUP_WAIT_MS ? wait_ms / 2 : LOOKUP_WAIT_MS;
+    timer_set_at(c->engine, &c->timer, engine_now_ms() + wait_ms);
     if (c->lookup == NULL && c->engine->threaded && !route_is_numeric(host))
         c->lookup = lookup_start(c->engine, host, port, attempt, c, on_found);
     if (c->lookup != NULL)
@@ -454,7 +467,11 @@ static void on_timer(struct engine_timer *t)
 {
     struct connection *c = container_of(t, struct connection, timer);
 
-    if (c->state == CONNECTION_CONNECTING) {
+    if (c->state == CONNECTION_CONNECTING && c->socket.fd < 0 && c->resolved.len > 0) {
+        take_route(c, &(struct route){.is_unanswered = true,
+                                      .status = STATUS_RESOLVE,
+                                      .text = "the name servers do not respond"});
+    } else if (c->state == CONNECTION_CONNECTING) {
         connection_lose(c, STATUS_UNREACHABLE, "connect %s:%u: no answer in time",
                         c->host, c->port);
     } else if (c->state == CONNECTION_PAUSE) {
@@ -628,6 +645,7 @@ void connection_move(struct connection *c, const char *host, uint16_t port)
         return;
     snprintf(c->host, sizeof c->host, "%s", host);
     c->port = port;
+    c->resolved.len = 0;
     if (c->lookup != NULL)
         lookup_forget(c->lookup);
     c->lookup = NULL;

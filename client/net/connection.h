@@ -16,6 +16,7 @@
  * Everything here is called with the engine's lock held. */
 #pragma once
 
+#include "client/net/route.h"
 #include "client/runtime/conf.h"
 #include "client/runtime/engine.h"
 #include "proto/base/buf.h"
@@ -84,7 +85,9 @@ struct connection {
     struct requests waiting;   /* not yet written, or not wholly */
     struct requests inflight;  /* written, waiting for the answer; oldest first */
     struct engine_timer expiry;
-    struct lookup *lookup; /* of the host's name; at most one */
+    struct lookup *lookup;         /* of the host's name; at most one */
+    struct route_address resolved; /* last; used while the name servers fail or hang */
+    int64_t connect_deadline_ms;
     /* What goes before all others, alone: HELLO, and the requests of a login. */
     bool is_greeting;
     struct request *hello;

@@ -83,6 +83,8 @@ static enum status apply_broker(struct cluster *c, const Leat__BrokerInfo *b)
         return st;
     }
     n->connection.expected_node_id = n->id;
+    if (c->asked != NULL && c->asked->port == b->port && !strcmp(c->asked->host, b->host))
+        n->connection.resolved = c->asked->resolved;
     n->connection.events = &c->events;
     n->connection.security = c->security;
     if (!map_put(&c->nodes, (struct bytes){(const uint8_t *)&n->id, sizeof n->id}, n)) {

@@ -18,17 +18,17 @@
  * small request. */
 enum { UNSENT_BYTES = 64 * 1024 };
 
-static int open_socket(const struct addrinfo *a)
+int route_connect(const struct route_address *a)
 {
     const int on = 1, unsent = UNSENT_BYTES;
-    int fd = socket(a->ai_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
+    int fd = socket(a->at.ss_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
 
     if (fd < 0)
         return -1;
     setsockopt(fd, IPPROTO_TCP, TCP_NODELAY, &on, sizeof on);
     setsockopt(fd, IPPROTO_TCP, TCP_NOTSENT_LOWAT, &unsent, sizeof unsent);
     setsockopt(fd, SOL_SOCKET, SO_KEEPALIVE, &on, sizeof on);
-    if (connect(fd, a->ai_addr, a->ai_addrlen) == 0 || errno == EINPROGRESS)
+    if (connect(fd, (const struct sockaddr *)&a->at, a->len) == 0 || errno == EINPROGRESS)
         return fd;
     close(fd);
     return -1;
@@ -48,6 +48,7 @@ void route_find(struct route *route, const char *host, uint16_t port, unsigned a
     failed = getaddrinfo(host, service, &hints, &list);
     if (failed) {
         route->status = STATUS_RESOLVE;
+        route->is_unanswered = failed != EAI_NONAME;
         snprintf(route->text, sizeof route->text, "resolve %s: %s", host,
                  gai_strerror(failed));
         return;
@@ -57,7 +58,9 @@ void route_find(struct route *route, const char *host, uint16_t port, unsigned a
     a = list;
     for (unsigned i = attempt % count; i > 0; i--)
         a = a->ai_next;
-    route->fd = open_socket(a);
+    memcpy(&route->address.at, a->ai_addr, a->ai_addrlen);
+    route->address.len = a->ai_addrlen;
+    route->fd = route_connect(&route->address);
     if (route->fd < 0) {
         route->status = STATUS_UNREACHABLE;
         snprintf(route->text, sizeof route->text, "connect %s:%u: %s", host, port,

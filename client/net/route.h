@@ -7,7 +7,16 @@
 
 #include "client/runtime/engine.h"
 
+#include <sys/socket.h>
+
+struct route_address {
+    struct sockaddr_storage at;
+    socklen_t len; /* 0: none */
+};
+
 struct route {
+    struct route_address address;
+    bool is_unanswered; /* the lookup failed, but not because the name does not exist */
     enum status status;
     int fd; /* connecting; -1: see `status` */
     char text[160];
@@ -16,6 +25,8 @@ struct route {
 /* At once, without the lock. A host with several addresses is tried at another one each
  * time. */
 void route_find(struct route *out, const char *host, uint16_t port, unsigned attempt);
+/* A socket that is connecting; -1 with errno. */
+int route_connect(const struct route_address *a);
 
 bool route_is_numeric(const char *host);
 

@@ -17,6 +17,7 @@ enum { LONG_MS = 20000, SOON_MS = 8000 };
 
 static atomic_int asked; /* lookups of "slow" that wait */
 static atomic_bool found;
+static atomic_int lookup_error;
 
 int __real_getaddrinfo(const char *host, const char *service,
                        const struct addrinfo *hints, struct addrinfo **out);
@@ -30,6 +31,8 @@ int __wrap_getaddrinfo(const char *host, const char *service,
         return __real_getaddrinfo(host, service, hints, out);
     if (hints->ai_flags & AI_NUMERICHOST)
         return EAI_NONAME;
+    if (atomic_load(&lookup_error))
+        return atomic_load(&lookup_error);
     atomic_fetch_add(&asked, 1);
     while (!atomic_load(&found))
         virtual_clock_advance(1);
@@ -105,8 +108,41 @@ START_TEST(a_name_leads_to_its_broker)
 }
 END_TEST
 
+static void advertise_name(ProtobufCMessage *m, void *arg)
+{
+    if (m->descriptor == &leat__metadata_response__descriptor)
+        ((Leat__MetadataResponse *)m)->brokers[0]->host = (char *)"slow";
+}
+
+/* The address of a name that no longer exists may be another cluster's by now. */
+START_TEST(the_last_address_is_used_while_lookups_hang_or_fail)
+{
+    const int errors[] = {0, EAI_AGAIN, EAI_NONAME};
+    struct fake_broker *broker = fake_broker_start();
+    char servers[64];
+    leat_client *client;
+
+    fake_broker_topic(broker, "orders", 1);
+    fake_broker_spoil(broker, advertise_name, NULL);
+    snprintf(servers, sizeof servers, "slow:%u", fake_broker_port(broker));
+    client = client_of(servers);
+    atomic_store(&found, true);
+    ck_assert_int_eq(list(client, SOON_MS), LEAT_OK);
+    atomic_store(&found, false);
+    atomic_store(&lookup_error, errors[_i]);
+    fake_broker_down(broker);
+    fake_broker_up(broker);
+    ck_assert_int_eq(list(client, 3000) == LEAT_OK, errors[_i] != EAI_NONAME);
+    let_go();
+    ck_assert_int_eq(leat_client_close(client, LONG_MS), LEAT_OK);
+    atomic_store(&lookup_error, 0);
+    fake_broker_stop(broker);
+}
+END_TEST
+
 void add_tests(TCase *tc)
 {
+    tcase_add_loop_test(tc, the_last_address_is_used_while_lookups_hang_or_fail, 0, 3);
     tcase_add_test(tc, a_slow_lookup_stops_nobody);
     tcase_add_test(tc, a_name_leads_to_its_broker);
 }
