@@ -35,6 +35,7 @@ struct share {
     int64_t time_ms;          /* of LIST_OFFSETS: -2, -1, or a time */
     bool keeps_start;         /* the offset that is being looked up is to be committed */
     int64_t kept_start;       /* the last such offset; 0: none */
+    int64_t reset_ms;         /* when the latest reset may list its offset */
     int64_t lookup_since_ms;  /* when that lookup began */
     enum status lookup_error; /* why its last attempt failed */
     bool is_new;              /* its topic was made again while it was read */

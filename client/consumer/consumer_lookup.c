@@ -75,8 +75,14 @@ static void share_look_as_configured(leat_consumer *c, struct share *s, bool is_
     share_look(c, s, strcmp(reset, "error") == 0 ? SHARE_NO_OFFSET : SHARE_TIME, time_ms);
 }
 
+/* A broker may refuse the offset that it has just listed. The pause comes before the
+ * lookup, since the log's start may move meanwhile. */
 void share_reset(leat_consumer *c, struct share *s)
 {
+    const int64_t earliest_ms = s->reset_ms + conf_number(c->conf, CONF_RETRY_BACKOFF);
+    const int64_t now_ms = engine_now_ms();
+
+    s->reset_ms = s->reset_ms > 0 && earliest_ms > now_ms ? earliest_ms : now_ms;
     share_look_as_configured(c, s, false);
 }
 
@@ -321,7 +327,8 @@ static bool needs_committed(const leat_consumer *c, const struct share *s)
 
 static bool needs_time(const struct share *s)
 {
-    return s->stage == SHARE_TIME && !s->asks_time && !s->leaving;
+    return s->stage == SHARE_TIME && !s->asks_time && !s->leaving &&
+           engine_now_ms() >= s->reset_ms;
 }
 
 static Leat__TopicPartitions *committed_topic(const struct share *s, struct arena *arena)
@@ -496,6 +503,8 @@ void consumer_lookup_task(struct engine_task *t)
         }
         if (needs_committed(c, s))
             ask(c, -1);
+        if (now_ms < s->reset_ms)
+            look_after_pause(c);
         if (needs_time(s) && share_leader(s) < 0)
             waiting = true;
         else if (needs_time(s))

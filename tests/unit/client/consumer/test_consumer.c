@@ -166,6 +166,23 @@ static bool was_stale(void *arg)
     return atomic_load(&stale_answers) >= 2;
 }
 
+START_TEST(repeated_resets_back_off)
+{
+    leat_consumer *c =
+        open_with(CONF("auto.offset.reset", "earliest", "retry.backoff.ms", "100"));
+    const int64_t began_ms = engine_now_ms();
+
+    topic_of("orders", 1);
+    append("orders", 0, 1);
+    fake_broker_fail(broker, RPC_FETCH, 0, 5, FAKE_REFUSE_PARTS,
+                     STATUS_OFFSET_OUT_OF_RANGE);
+    assign(c, "orders", 0, 0);
+    ck_assert_int_eq(next_offset(c), 0);
+    ck_assert_int_eq(engine_now_ms() - began_ms, 400);
+    ck_assert_int_eq(leat_consumer_close(c, WAIT_MS), LEAT_OK);
+}
+END_TEST
+
 /* What it says of the log's end is not believed: nothing is read again. */
 START_TEST(a_deposed_leader_does_not_take_the_reader_back)
 {
@@ -635,6 +652,7 @@ void add_tests(TCase *tc)
     tcase_add_test(tc, an_assignment_begins_where_it_says);
     tcase_add_test(tc, lag_and_position_follow_what_was_handed_out);
     tcase_add_test(tc, a_topic_that_does_not_exist_is_reported_and_waited_for);
+    tcase_add_test(tc, repeated_resets_back_off);
     tcase_add_test(tc, a_deposed_leader_does_not_take_the_reader_back);
     tcase_add_test(tc, a_seek_discards_what_was_buffered);
     tcase_add_test(tc, a_paused_partition_is_silent_and_goes_on_where_it_was);
