@@ -71,15 +71,30 @@ static bool worth_retrying(const struct call *call, enum status why)
     return true;
 }
 
+static void listen_for_news(struct call *call)
+{
+    if (!call->listening)
+        cluster_listen(call->cluster, &call->listener);
+    call->listening = true;
+    cluster_refresh(call->cluster);
+}
+
+static bool call_follows_leadership(const struct call *call)
+{
+    return call->target == CALL_LEADER || call->target == CALL_COORDINATOR;
+}
+
 static void retry_later(struct call *call, enum status why)
 {
     int64_t at = engine_now_ms() + pause_ms(call);
 
     call->active = true;
     call->last = why;
-    if (status_retry(why) == STATUS_RETRY_REFRESH || why == STATUS_UNREACHABLE ||
-        why == STATUS_NOT_CONTROLLER)
-        cluster_refresh(call->cluster);
+    call->awaits_move =
+        cluster_on_failure(call->cluster, call->asked ? call->asked->node_id : -1, why) &&
+        call_follows_leadership(call);
+    if (call->awaits_move)
+        listen_for_news(call);
     timer_set_at(call->cluster->engine, &call->timer,
                  at < call->deadline_ms ? at : call->deadline_ms);
 }
@@ -196,6 +211,9 @@ static void wait_for_answer(struct call *call)
     int64_t silent_ms = engine_now_ms() + call->answer_ms +
                         ((int64_t)SILENT_MS << (call->silent < 5 ? call->silent : 5));
 
+    if (call_follows_leadership(call) && call->asked->failures > 0)
+        silent_ms =
+            engine_now_ms() + conf_number(call->cluster->conf, CONF_RETRY_BACKOFF);
     if (call->repeat && !call->once && at > silent_ms)
         at = silent_ms;
     timer_set_at(call->cluster->engine, &call->timer, at);
@@ -210,14 +228,6 @@ static enum status send_and_wait(struct call *call, struct connection *c)
     return st;
 }
 
-static void listen_for_news(struct call *call)
-{
-    if (!call->listening)
-        cluster_listen(call->cluster, &call->listener);
-    call->listening = true;
-    cluster_refresh(call->cluster);
-}
-
 /* What keeps it from being sent may be news of yesterday, as long as no metadata came in
  * since the call began. STATUS_OK: it was sent, or waits. */
 static enum status attempt(struct call *call)
@@ -225,6 +235,7 @@ static enum status attempt(struct call *call)
     enum status why = STATUS_UNREACHABLE;
     struct connection *c = pick(call, &why);
 
+    call->awaits_move = false;
     if (c != NULL)
         return send_and_wait(call, c);
     if (why == STATUS_NO_MEMORY)
@@ -270,12 +281,17 @@ static void look_elsewhere(struct call *call)
 static void on_changed(struct cluster_listener *l, enum status status)
 {
     struct call *call = container_of(l, struct call, listener);
+    enum status why;
 
     cluster_unlisten(call->cluster, l);
     call->listening = false;
     if (call->request != NULL) {
         if (!status)
             look_elsewhere(call);
+        return;
+    }
+    if (call->awaits_move && (status || pick(call, &why) == call->asked)) {
+        listen_for_news(call);
         return;
     }
     if (status) {

@@ -60,6 +60,7 @@ struct call {
     struct cluster_listener listener;
     bool listening;
     bool active;
+    bool awaits_move;  /* the back-off ends when the metadata names another broker */
     bool refreshed;    /* metadata has come in since it was started */
     bool failed_early; /* the timer shall report `last` */
     bool maybe_sent;

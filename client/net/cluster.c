@@ -14,6 +14,8 @@
 
 enum {
     METADATA_PATIENCE_MS = 2000,
+    METADATA_CONNECT_MS = 100, /* until the next broker is asked instead */
+    METADATA_SKIPS_MAX = 2,
     TOPIC_IDLE_MS = 60 * 1000, /* at least */
 };
 
@@ -326,6 +328,18 @@ void cluster_refresh(struct cluster *c)
     ask_soon(c);
 }
 
+bool cluster_on_failure(struct cluster *c, int32_t node_id, int why)
+{
+    if (status_retry(why) != STATUS_RETRY_REFRESH && why != STATUS_UNREACHABLE &&
+        why != STATUS_RESOLVE && why != STATUS_NOT_CONTROLLER &&
+        why != STATUS_SHUTTING_DOWN && why != STATUS_COORDINATOR_NOT_AVAILABLE)
+        return false;
+    if (c->nodes.count > 1 && c->asked->node_id == node_id)
+        c->is_asked_suspect = true;
+    cluster_refresh(c);
+    return true;
+}
+
 void cluster_ask(struct cluster *c, const char *topic)
 {
     struct topic *t = cluster_topic(c, topic);
@@ -373,7 +387,10 @@ static void on_metadata(void *owner, const struct answer *answer)
     c->request = NULL;
     if (!st)
         st = metadata_apply(c, (const void *)answer->message);
-    c->lacks_controller = !st && c->controller_id < 0;
+    c->is_asked_suspect |= !st && c->controller_id < 0;
+    c->skipped = 0;
+    timer_set_at(c->engine, &c->timer,
+                 engine_now_ms() + conf_number(c->conf, CONF_METADATA_MAX_AGE));
     c->last = st;
     snprintf(c->last_text, sizeof c->last_text, "%s", st ? answer->text : "");
     if (st) {
@@ -382,8 +399,6 @@ static void on_metadata(void *owner, const struct answer *answer)
         c->wanted = c->wanted || !LIST_EMPTY(&c->listeners);
     } else {
         c->failures = 0;
-        timer_set_at(c->engine, &c->timer,
-                     engine_now_ms() + conf_number(c->conf, CONF_METADATA_MAX_AGE));
     }
     if (c->wanted)
         ask_soon(c);
@@ -401,10 +416,9 @@ static int64_t patience_ms(const struct cluster *c)
     return most < patience ? most : patience;
 }
 
-/* A broker without a controller may be cut off from the others, with stale metadata. */
 static struct connection *cluster_metadata_source(struct cluster *c)
 {
-    struct connection *other = c->lacks_controller ? cluster_another(c, c->asked) : NULL;
+    struct connection *other = c->is_asked_suspect ? cluster_another(c, c->asked) : NULL;
 
     return other != NULL ? other : cluster_any(c);
 }
@@ -418,6 +432,10 @@ static void ask(struct engine_task *t)
 
     c->asked = via;
     c->asked_ms = engine_now_ms();
+    c->is_asked_suspect = false;
+    if (via->state != CONNECTION_READY && c->nodes.count > 1 &&
+        c->skipped < METADATA_SKIPS_MAX)
+        timer_set_at(c->engine, &c->timer, c->asked_ms + METADATA_CONNECT_MS);
     cluster_forget(c, c->asked_ms);
     st = metadata_request(c, &w);
     if (!st)
@@ -434,6 +452,12 @@ static void on_timer(struct engine_timer *t)
 {
     struct cluster *c = container_of(t, struct cluster, timer);
 
+    if (c->request != NULL && !request_is_begun(c->request)) {
+        request_abandon(c->request);
+        c->request = NULL;
+        c->skipped++;
+        c->is_asked_suspect = c->stale = true;
+    }
     if (!c->wanted)
         c->stale = true; /* of age */
     if (c->request == NULL)

@@ -72,7 +72,8 @@ struct cluster {
     int64_t asked_ms; /* when the last one began */
     unsigned failures;
     const struct connection *asked; /* for metadata, the last time */
-    bool lacks_controller;          /* that broker's answer named none */
+    bool is_asked_suspect; /* it may be cut off or unreachable: ask another one next */
+    unsigned skipped;      /* brokers that were slow to connect, since the last outcome */
     int32_t controller_id;
     int32_t coordinator_id; /* takes requests about any group; 0: unknown */
     int32_t coordinator_ids[CLUSTER_COORDINATORS]; /* as in MetadataResponse */
@@ -102,6 +103,9 @@ void cluster_forget(struct cluster *c, int64_t now_ms);
  * or about this topic alone. */
 void cluster_refresh(struct cluster *c);
 void cluster_ask(struct cluster *c, const char *topic);
+/* A request to this broker has failed. True if `why` suggests that another broker has
+ * taken over; the metadata is then refreshed, from another broker if there is one. */
+bool cluster_on_failure(struct cluster *c, int32_t node_id, int why);
 
 void cluster_listen(struct cluster *c, struct cluster_listener *l);
 void cluster_unlisten(struct cluster *c, struct cluster_listener *l);

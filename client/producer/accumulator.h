@@ -92,6 +92,8 @@ struct lane {
     bool sending;      /* a request with its first parcels is on its way */
     bool is_unknown;   /* its leader's last answer was that there is no such topic */
     int64_t retry_ms;  /* not before */
+    int32_t sent_to;   /* the broker of the last request */
+    bool awaits_move;  /* the back-off ends when another broker leads */
     size_t parcel_max; /* a parcel grows no further, */
     size_t link_max;   /* nor beyond what the link carries at a time */
     /* The producer as the partition knows it (KIP-98). A parcel that is given up leaves a

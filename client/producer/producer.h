@@ -121,7 +121,7 @@ bool producer_leaves_doubt(int code);
 void producer_ship(struct engine_task *task);
 int64_t producer_backoff_ms(const struct leat_producer *p, unsigned tries);
 /* The metadata is new: what waits for an answer of a broker that does not lead any more
- * is sent to the one that does. */
+ * is sent to the one that does, and so is what backs off after a failure there. */
 void producer_leave_former_leaders(struct leat_producer *p);
 void producer_on_timer(struct engine_timer *t);
 /* Take the lane's parcels back from a request that the broker has not seen. */

@@ -69,6 +69,8 @@ static int64_t ready_place(struct leat_producer *p, struct lane *lane, int64_t n
         return INT64_MAX;
     }
     cluster_refresh(&p->client->cluster);
+    lane->awaits_move = true;
+    lane->sent_to = -1;
     lane->retry_ms = now_ms + producer_backoff_ms(p, 1);
     return lane->retry_ms > now_ms ? lane->retry_ms : now_ms + 1;
 }

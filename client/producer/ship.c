@@ -83,8 +83,7 @@ static void put_back(struct leat_producer *p, struct parcel *parcel, int code,
              text[0] != '\0' ? text : status_text(code));
     unload(parcel);
     lane->retry_ms = engine_now_ms() + producer_backoff_ms(p, parcel->tries);
-    if (status_retry(code) == STATUS_RETRY_REFRESH || code == STATUS_UNREACHABLE)
-        cluster_refresh(&p->client->cluster);
+    lane->awaits_move = cluster_on_failure(&p->client->cluster, lane->sent_to, code);
 }
 
 /* The broker may have stored it; but not if it surely has not stored the one before. */
@@ -276,22 +275,39 @@ static bool has_moved(struct leat_producer *p, const struct shipment *s)
     return false;
 }
 
+static void lane_follow_leader(struct lane *lane, struct cluster *cluster)
+{
+    const int32_t leader = cluster_leader(cluster, lane->topic->name, lane->partition);
+
+    if (leader < 0 || leader == lane->sent_to) {
+        cluster_refresh(cluster);
+        return;
+    }
+    lane->retry_ms = 0;
+    lane_touch(lane);
+}
+
 /* Somebody else leads: whether the silent one has stored it nobody knows, but numbered
  * batches may be sent again. */
 void producer_leave_former_leaders(struct leat_producer *p)
 {
-    const struct answer lost = {.status = STATUS_UNREACHABLE,
-                                .sent = true,
-                                .text = "the partition has another leader now"};
+    const int64_t now_ms = engine_now_ms();
+    struct answer lost = {.status = STATUS_UNREACHABLE,
+                          .text = "the partition has another leader now"};
     struct shipment *s, *next;
+    struct lane *lane;
 
-    for (s = LIST_FIRST(&p->shipments); s != NULL && p->idempotent; s = next) {
+    for (s = LIST_FIRST(&p->shipments); s != NULL; s = next) {
         next = LIST_NEXT(s, link);
-        if (!has_moved(p, s))
+        lost.sent = s->call.request != NULL && request_is_begun(s->call.request);
+        if ((lost.sent && !p->idempotent) || !has_moved(p, s))
             continue;
         call_cancel(&s->call);
         on_shipped(&s->call, &lost);
     }
+    TAILQ_FOREACH (lane, &p->accumulator.active, link)
+        if (lane->awaits_move && lane->retry_ms > now_ms)
+            lane_follow_leader(lane, &p->client->cluster);
 }
 
 /* When the next shipment will have waited for long; asks about those that have. */
@@ -301,12 +317,17 @@ static int64_t watch_shipments(struct leat_producer *p, int64_t now)
     struct shipment *s;
 
     LIST_FOREACH (s, &p->shipments, link) {
-        if (now >= s->looked_ms + STALLED_MS) {
+        const int64_t wait_ms =
+            cluster_node(&p->client->cluster, s->node)->state == CONNECTION_READY
+                ? STALLED_MS
+                : producer_backoff_ms(p, 1);
+
+        if (now >= s->looked_ms + wait_ms) {
             s->looked_ms = now;
             cluster_refresh(&p->client->cluster);
         }
-        if (s->looked_ms + STALLED_MS < at)
-            at = s->looked_ms + STALLED_MS;
+        if (s->looked_ms + wait_ms < at)
+            at = s->looked_ms + wait_ms;
     }
     return at;
 }
@@ -490,6 +511,7 @@ static size_t ship_take_ready_parcels(struct leat_producer *p, struct ready_queu
            (n == 0 || bytes + parcel_bytes(lane_first(lane)) <= most)) {
         lane_dequeue(lane);
         lane->sending = true;
+        lane->sent_to = q->node;
         n += take_parcels(p, lane, out + n, SHIPMENT_PARCELS - n, most, &bytes);
     }
     return n;

@@ -16,6 +16,7 @@ enum { FIRST = 1, SECOND = 2, SOON_MS = 10000, REQUEST_MS = 60000, MANY = 3000 }
 static struct fake_broker *other; /* the second one */
 static atomic_int leader;
 static atomic_bool is_first_isolated;
+static _Atomic int64_t election_ms; /* if set, the second broker leads from then on */
 
 static bool answer_metadata(struct fake_request *r, void *arg)
 {
@@ -36,6 +37,8 @@ static bool answer_metadata(struct fake_request *r, void *arg)
         m.controller_id = -1;
         p.leader = FIRST;
     }
+    if (arg != &broker && election_ms > 0 && engine_now_ms() >= election_ms)
+        m.controller_id = m.coordinator_id = p.leader = SECOND;
     p.leader_epoch = p.leader;
     t.name = (char *)"orders";
     t.topic_id = (ProtobufCBinaryData){sizeof id, id};
@@ -61,6 +64,7 @@ static void append_to(struct fake_broker *b, int count)
 static void begin(void)
 {
     atomic_store(&leader, FIRST);
+    election_ms = 0;
     scene_setup();
     other = fake_broker_start();
     fake_broker_node_id(other, SECOND);
@@ -317,9 +321,86 @@ START_TEST(slow_metadata_come_at_last)
 }
 END_TEST
 
+enum { KILLED, ISOLATED, MOVED, FAULTS, POLL_MS = 100 };
+static const int election_delays_ms[] = {0, 110, 320, 900};
+
+static void reopen_with_default_backoffs(void)
+{
+    leat_conf *conf = conf_of(CONF("retry.backoff.ms", "100", "retry.backoff.max.ms",
+                                   "1s", "reconnect.backoff.ms", "50"));
+
+    ck_assert_int_eq(leat_client_close(client, WAIT_MS), LEAT_OK);
+    client = leat_client_open(conf, &error);
+    leat_conf_free(conf);
+}
+
+/* The first broker fails, and never learns of its successor. Returns when the client must
+ * have found that: after a poll, and one that is lost on the first broker. */
+static int64_t fail_over(int row)
+{
+    virtual_clock_advance(1000);
+    election_ms = engine_now_ms() + election_delays_ms[row / FAULTS];
+    if (row % FAULTS == ISOLATED) {
+        fake_broker_fail(broker, RPC_PRODUCE, 0, MANY, FAKE_REFUSE, STATUS_NOT_LEADER);
+        fake_broker_fail(broker, RPC_OFFSET_COMMIT, 0, MANY, FAKE_REFUSE,
+                         STATUS_COORDINATOR_NOT_AVAILABLE);
+    } else {
+        fake_broker_down(broker);
+    }
+    if (row % FAULTS == MOVED) { /* new connections get no response */
+        fake_broker_hold(broker, RPC_HELLO, true);
+        fake_broker_up(broker);
+    }
+    virtual_clock_settle();
+    return election_ms + (row < FAULTS ? 2 : 1) * POLL_MS + 5;
+}
+
+START_TEST(a_producer_follows_an_election_without_a_backoff)
+{
+    const leat_record r = {.size = sizeof r, .topic = "orders"};
+    leat_producer *p;
+    int64_t due_ms = 0;
+
+    reopen_with_default_backoffs();
+    p = leat_producer_open(client, NULL, NULL, NULL, &error);
+    for (int i = 0; i < 2; i++) {
+        due_ms = i > 0 ? fail_over(_i) : 0;
+        ck_assert_int_eq(leat_producer_send(p, &r, NULL, &error), LEAT_OK);
+        ck_assert_uint_eq(leat_producer_flush(p, WAIT_MS), 0);
+    }
+    ck_assert_int_le(engine_now_ms() - due_ms, 0);
+    ck_assert_int_eq(fake_broker_end(other, "orders", 0), 8);
+    ck_assert_uint_eq(leat_producer_close(p, WAIT_MS), 0);
+}
+END_TEST
+
+START_TEST(a_commit_follows_an_election_without_a_backoff)
+{
+    leat_consumer *c;
+    leat_offset o = {.topic = "orders"};
+    int64_t due_ms = 0;
+
+    reopen_with_default_backoffs();
+    c = open_with(NULL);
+    ck_assert_int_eq(
+        leat_offsets_list(client, LEAT_OFFSET_LATEST, &o, 1, WAIT_MS, &error), LEAT_OK);
+    for (int i = 0; i < 2; i++) {
+        due_ms = i > 0 ? fail_over(_i) : 0;
+        ck_assert_int_eq(leat_consumer_commit(c, &o, 1, WAIT_MS, &error), LEAT_OK);
+    }
+    ck_assert_int_le(engine_now_ms() - due_ms, 0);
+    ck_assert_int_eq(fake_broker_seen(other, RPC_OFFSET_COMMIT), 1);
+    ck_assert_int_eq(leat_consumer_close(c, WAIT_MS), LEAT_OK);
+}
+END_TEST
+
 void add_tests(TCase *tc)
 {
     tcase_add_checked_fixture(tc, begin, end);
+    tcase_add_loop_test(tc, a_producer_follows_an_election_without_a_backoff, 0,
+                        4 * FAULTS);
+    tcase_add_loop_test(tc, a_commit_follows_an_election_without_a_backoff, 0,
+                        4 * FAULTS);
     tcase_add_test(tc, reading_goes_on_at_the_new_leader);
     tcase_add_test(tc, stale_metadata_of_a_broker_without_a_controller_are_not_relied_on);
     tcase_add_test(tc, a_change_goes_to_a_broker_that_has_a_controller);
