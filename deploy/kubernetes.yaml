@@ -116,7 +116,8 @@ spec:
           # and the PodDisruptionBudget wait for that before they stop the next broker.
           readinessProbe:
             httpGet: {path: /readyz, port: http}
-            # Until DNS caches expire, the other brokers may still use this pod's old address.
+            # The next pod to stop hands leaderships to this one, so DNS caches must have expired.
+            # Above 60, also set --leader.balance.interval.ms to half of this time.
             initialDelaySeconds: 30
             periodSeconds: 2
             failureThreshold: 2

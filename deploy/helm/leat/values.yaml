@@ -79,8 +79,8 @@ serviceMonitor:
   interval: 15s
   labels: {}
 
-# A restarted broker has a new address. It counts as ready only after this time, which must cover the
-# time for which the cluster's DNS caches the old one.
+# A restarted broker has a new address. For this time it is not ready, and its leaderships do not
+# return. It must cover the time for which the cluster's DNS and the clients cache the old address.
 readinessDelaySeconds: 30
 # Gives clients time to finish their retries before a rolling update stops the next broker.
 minReadySeconds: 10

@@ -143,6 +143,13 @@ class Templates(Helm):
         self.assertIn("mine", [volume.get("secret", {}).get("secretName")
                                for volume in self.pod_template(values)["spec"]["volumes"]])
 
+    def test_leaderships_do_not_return_within_the_readiness_delay(self):
+        key = "leader.balance.interval.ms"
+        for values, expected in (({}, []), ({"readinessDelaySeconds": 3600}, ["1800000"]),
+                                 ({"readinessDelaySeconds": 90, "settings": {key: "5m"}}, ["5m"])):
+            args = self.pod_template(values)["spec"]["containers"][0]["args"]
+            self.assertEqual([arg.split("=")[1] for arg in args if key in arg], expected)
+
     def test_addresses_and_racks_restart_the_pods_and_replicas_do_not(self):
         values = everything()
         before = self.pod_template(values)

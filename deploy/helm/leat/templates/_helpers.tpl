@@ -43,6 +43,10 @@ helm.sh/chart: {{ .Chart.Name }}-{{ .Chart.Version | replace "+" "_" }}
 {{- if gt (len $controllers) 1 }}
   {{- $s = merge $s (dict "default.replication.factor" 3 "min.insync.replicas" 2) }}
 {{- end }}
+{{- /* Leaderships return after two intervals, which is 60 s by default. */}}
+{{- if gt (int .Values.readinessDelaySeconds) 60 }}
+  {{- $s = set $s "leader.balance.interval.ms" (mul .Values.readinessDelaySeconds 500) }}
+{{- end }}
 {{- if and .Values.rack.fromZone (not .Values.rack.names) }}
   {{- $s = set $s "rack" "$(ZONE)" }}
 {{- end }}
