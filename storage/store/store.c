@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "storage/store/store.h"
 
+#include "proto/base/amount.h"
 #include "proto/base/check.h"
 #include "proto/base/memory.h"
 #include "proto/base/threshold.h"
@@ -344,7 +345,7 @@ static void store_init(struct store *s, struct disk *d, const struct store_optio
 {
     s->disk = d;
     s->options = *o;
-    s->free_bytes = UINT64_MAX;
+    s->free_bytes = s->owed_limit = UINT64_MAX;
     snprintf(s->journal_dir, sizeof s->journal_dir, "journal-%u", o->shard);
     snprintf(s->cycle.path, sizeof s->cycle.path, CHECKPOINT_COMMON "-%u", o->shard);
     snprintf(s->cycle.copy, sizeof s->cycle.copy, "%s" CHECKPOINT_COPY, s->cycle.path);
@@ -430,11 +431,26 @@ uint64_t store_space_left(const struct store *s)
     return s->free_bytes > s->space_owed ? s->free_bytes - s->space_owed : 0;
 }
 
+static uint64_t store_floor_bytes(const struct store *s, enum reserve_floor floor)
+{
+    return s->options.reserve_bytes / FLOOR_PRODUCE * floor;
+}
+
+uint64_t store_space_above(const struct store *s, enum reserve_floor floor)
+{
+    return amount_minus(store_space_left(s), store_floor_bytes(s, floor));
+}
+
 enum status store_admit(const struct store *s)
+{
+    return store_admit_above(s, FLOOR_PRODUCE);
+}
+
+enum status store_admit_above(const struct store *s, enum reserve_floor floor)
 {
     if (s->failed)
         return STATUS_STORAGE_FAILED;
-    if (s->no_space || store_space_left(s) < s->options.reserve_bytes)
+    if (s->no_space || store_space_left(s) < store_floor_bytes(s, floor))
         return STATUS_DISK_FULL;
     return journal_has_room(s->journal) && store_room(s) >= s->options.journal_file_bytes
                ? STATUS_OK
@@ -499,6 +515,8 @@ static void commit(struct store *s)
         journal_commit(s->journal);
 }
 
+static void ask_space(struct store *s);
+
 /* What producers wait for goes to the disk first. But a flush job may begin with a note
  * (bulk.h), and the next turn may be far. */
 void store_turn_end(struct store *s)
@@ -515,6 +533,8 @@ void store_turn_end(struct store *s)
     backlog_queue_logs(s);
     flush_unless_held(s);
     commit(s);
+    if (s->space_owed > s->owed_limit)
+        ask_space(s);
 }
 
 static void on_space(struct disk_op *op)
@@ -524,6 +544,7 @@ static void on_space(struct disk_op *op)
 
     store_done(s);
     s->space_asked = false;
+    s->owed_limit = UINT64_MAX;
     if (op->status != STATUS_OK)
         return;
     s->free_bytes = op->length;
@@ -531,6 +552,7 @@ static void on_space(struct disk_op *op)
     s->space_owed = s->preallocated = 0;
     TAILQ_FOREACH (log, &s->dirty, dirty_link)
         s->space_owed += log->bytes_appended - log->bytes_flushed;
+    s->owed_limit = s->space_owed + s->free_bytes / 16 / amount_max(s->options.shards, 1);
 }
 
 static void ask_space(struct store *s)

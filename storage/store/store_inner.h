@@ -12,7 +12,7 @@
 #include "storage/segment/piece.h"
 #include "storage/store/deletion/quarantine_inner.h"
 #include "storage/store/repair/scrub.h"
-#include "storage/store/store.h"
+#include "storage/store/reserve.h"
 
 enum { FLUSH_JOBS = 16 }; /* many small logs wait for the disk together, not in turn */
 
@@ -187,6 +187,7 @@ struct store {
     uint64_t free_bytes;   /* when the disk was last asked */
     uint64_t disk_bytes;   /* free or not */
     uint64_t space_owed;   /* bytes that were not in segments then, or have come since */
+    uint64_t owed_limit;   /* above this `space_owed` it is asked before the next tick */
     uint64_t preallocated; /* bytes by which segment files have grown ahead since */
     struct store_stats stats;
     uint64_t promise_flushed; /* oldest that is not in segment files */

@@ -328,11 +328,6 @@ enum status store_list(struct disk *disk, struct log_id **ids, size_t *count)
     return STATUS_OK;
 }
 
-enum status store_admit(const struct store *s)
-{
-    return s->disk->media->mood.full ? STATUS_DISK_FULL : STATUS_OK;
-}
-
 uint64_t store_room(const struct store *s)
 {
     return UINT64_MAX;

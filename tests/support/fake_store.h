@@ -27,6 +27,7 @@ struct fake_media_mood {
     bool cold;                /* reads do not find what they want in memory */
     bool cached;              /* but in the page cache */
     bool unreadable;          /* reads fail as they do after a disk error */
+    unsigned reserve_used;    /* sixteenths of the disk reserve */
     bool full;                /* appends are not welcome */
     bool crowded;             /* the journal has no room */
     bool is_room_awaited;     /* what the store was told last */

@@ -9,7 +9,9 @@
 #include "proto/base/memory.h"
 #include "proto/base/pace.h"
 #include "proto/base/threshold.h"
+#include "proto/record/marker.h"
 #include "storage/machine/machine.h"
+#include "storage/store/reserve.h"
 #include "proto/rpc/frame.h"
 
 #include <stdlib.h>
@@ -182,11 +184,36 @@ static bool come_back(struct following *g)
     return true;
 }
 
-/* With a full disk it fetches but stores nothing, and so stays in sync with every leader
+/* Below the floor it fetches but stores nothing, and so stays in sync with every leader
  * that has nothing new. */
-static bool fetchers_lack_room(const struct fetchers *f)
+static bool fetchers_lack_room(const struct fetchers *f, enum reserve_floor floor)
 {
-    return store_admit(f->node->store) == STATUS_DISK_FULL;
+    return store_admit_above(f->node->store, floor) == STATUS_DISK_FULL;
+}
+
+/* The floor for storing `data`; if that is empty, for any records of the partition. */
+static enum reserve_floor fetcher_floor(const struct partition *p, struct bytes data)
+{
+    struct batch b;
+
+    if (p->machine != NULL && !PLANT(84))
+        return FLOOR_CONTROL;
+    for (; !batch_parse(data, &b) && batch_is_marker(&b);
+         data = (struct bytes){data.data + b.size, data.len - b.size})
+        if (b.size == data.len)
+            return FLOOR_CONTROL;
+    return p->in_sync_count < p->min_in_sync && partition_stable_end(p) < log_end(p->log)
+               ? FLOOR_COMMIT
+               : FLOOR_REPLICATE;
+}
+
+/* A log that ends before its leader's start is replaced by an empty one. */
+static bool fetcher_result_needs_room(const struct partition *p,
+                                      const Leat__ReplicaFetchResult *r)
+{
+    if (r->error == STATUS_OFFSET_OUT_OF_RANGE)
+        return p->machine != NULL || log_end(p->log) >= r->log_start;
+    return r->batch_bytes > 0 || r->diverging_end >= 0;
 }
 
 /* Only what still belongs to what was asked: the same end; and of this epoch, for another
@@ -196,8 +223,8 @@ static void take_result(struct following *g, const Leat__ReplicaFetchResult *r,
 {
     if (!come_back(g) || log_end(g->partition->log) != g->asked)
         return;
-    if (fetchers_lack_room(g->fetcher->all) && (data.len > 0 || r->diverging_end >= 0 ||
-                                                r->error == STATUS_OFFSET_OUT_OF_RANGE)) {
+    if (fetcher_result_needs_room(g->partition, r) &&
+        fetchers_lack_room(g->fetcher->all, fetcher_floor(g->partition, data))) {
         following_take_without_room(g, r);
         return;
     }
@@ -309,6 +336,8 @@ static void name_part(struct following *g, const struct config *c,
     out->durable = PLANT(2) ? log_end(p->log) : log_durable(p->log);
     out->log_start = log_start(p->log);
     out->max_bytes = (uint32_t)config_number(c, CONFIG_REPLICA_FETCH_BYTES);
+    if (fetchers_lack_room(g->fetcher->all, fetcher_floor(p, (struct bytes){0})))
+        out->max_bytes = MARKER_BYTES;
     out->doubts_producers =
         out->last_epoch < 0 && out->offset > 0 && p->reset_epoch != p->leader_epoch;
     out->removable_end = horizon.removable_end;
@@ -445,7 +474,7 @@ static uint32_t fetch_bytes(const struct fetcher *x)
         (uint64_t)config_number(f->node->o.config, CONFIG_REPLICA_FETCH_BYTES);
     uint64_t flights = 0;
 
-    if (fetchers_lack_room(f))
+    if (fetchers_lack_room(f, FLOOR_CONTROL))
         return 1;
     TAILQ_FOREACH (any, &f->list, link)
         flights += FLIGHTS;
@@ -558,9 +587,9 @@ static void turn(struct fetcher *x, bool may_fetch)
 
 void fetchers_turn(struct fetchers *f, struct instant now)
 {
-    bool admitted = (!store_admit(f->node->store) &&
+    bool admitted = (!store_admit_above(f->node->store, FLOOR_CONTROL) &&
                      store_fill(f->node->store).follower_memory > 0) ||
-                    fetchers_lack_room(f);
+                    fetchers_lack_room(f, FLOOR_CONTROL);
     int64_t first = INT64_MAX;
     struct fetcher *x, *next;
 

@@ -14,8 +14,7 @@ THRESHOLD(RESERVE_MAX, 64 * 1024 * 1024, DISK_ALIGN);
 uint64_t preallocation_take_step(struct store *s, uint64_t end)
 {
     const uint64_t shards = s->options.shards > 0 ? s->options.shards : 1;
-    const uint64_t most =
-        amount_minus(store_space_left(s), s->options.reserve_bytes) / 2 / shards;
+    const uint64_t most = store_space_above(s, FLOOR_PRODUCE) / 2 / shards;
     uint64_t step = amount_max(end, RESERVE_MIN);
 
     if (step > RESERVE_MAX)

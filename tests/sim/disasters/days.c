@@ -352,6 +352,26 @@ static void day_of_unwritable_disk(struct scene *s)
     day_expect_health(s, "D3");
 }
 
+/* The commits of the first seconds may precede the measurement of the free space. */
+static void day_of_full_disks(struct scene *s)
+{
+    const moment since = s->cluster.world.now + 5 * SECOND;
+
+    note(&s->cluster.world, 0, "full", 0, 0, 0);
+    while (s->lanes[GROUPS_LANE].acked < since) {
+        if (s->cluster.world.now > since + HEALING_SECONDS * SECOND)
+            scene_violation(s, "D7", "no offset is committed while all disks are full");
+        for (int i = 0; i < scene_brokers(s); i++)
+            sim_broker_fill(&s->cluster.brokers[i], FULL_DISK_FREE_BYTES);
+        sim_cluster_pass(&s->cluster, 10 * MILLISECOND);
+    }
+    for (int i = 0; i < scene_brokers(s); i++)
+        sim_broker_fill(&s->cluster.brokers[i], 0);
+    day_expect_health(s, "D7");
+    day_await_clients(s);
+    ledger_check_served(s);
+}
+
 void days_run(struct scene *s)
 {
     clients_start(s);
@@ -374,4 +394,6 @@ void days_run(struct scene *s)
             s->cluster.brokers[i].wall_offset = 0;
         }
     }
+    if (s->seed % 4 == 0)
+        day_of_full_disks(s);
 }

@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-"""A leader whose disk is full in ways that disk.reserve does not prevent."""
+"""Disks that are below disk.reserve, or full in ways that it does not prevent."""
 import contextlib
 import itertools
 import os
@@ -12,10 +12,42 @@ from leat_disk import disks_for, fill_disk
 from leat_gateway import Api
 from leat_mqtt import SUBSCRIPTIONS, Device
 from leat_system import main, until
+from leat_transactor import Transactor
 
 SMALL = ["--shards", "2", "--journal.file.bytes", "4M", "--journal.files", "3",
          "--memory.hot", "8M", "--disk.reserve", "64M", "--broker.session.timeout.ms", "20000"]
 UNAVAILABLE, SHUTTING_DOWN = 0x88, 0x8B
+
+
+def leave_free(node, mib):
+    blocker = node.data / "blocker"
+    with blocker.open("wb") as file:
+        space = os.statvfs(blocker)
+        os.posix_fallocate(file.fileno(), 0, space.f_bavail * space.f_frsize - (mib << 20))
+    return blocker
+
+
+class Reserve(ClusterTest):
+    def test_a_cluster_of_full_disks_frees_them(self):
+        """The space is in an active segment, behind an open transaction."""
+        disks_for(self, 3, 300)
+        cluster = self.cluster(3, ["--shards", "1", "--journal.file.bytes", "4M", "--memory.hot",
+                                   "4M", "--journal.files", "3", "--disk.reserve", "32M"])
+        cluster.create("t", 1, **{"segment.bytes": "1G"})
+        writer = Transactor(self, cluster.addresses, transaction_timeout_ms="600000")
+        writer.do("init", "begin", "send t first")
+        cluster.ask("produce", "t", input=os.urandom(15 << 20).hex("\n", 4096))
+        for node in cluster.nodes:
+            leave_free(node, 15)
+        until(lambda: all(node.events("disk_full") for node in cluster.nodes))
+
+        for offset in "01":
+            read = cluster.ask("consume", "t", "-g", "new", "-c", "1", "-f", "%o")
+            self.assertEqual(read, offset)
+        writer.do("commit")
+        cluster.ask("topic", "set", "t", "retention.ms=1s", "-y")
+        cluster.ask("produce", "t", input="new\n")
+        until(lambda: cluster.in_sync("t"))
 
 
 class FullDisk(ClusterTest):
@@ -89,10 +121,7 @@ class FullDisk(ClusterTest):
         consumed, device = self.start_consumer(), until(self.connect)
         events = Api(self, self.full).follow("mqtt", "offset=latest")
         # Below its reserve, the follower takes no leadership over.
-        blocker = self.follower.data / "blocker"
-        with blocker.open("wb") as file:
-            space = os.statvfs(blocker)
-            os.posix_fallocate(file.fileno(), 0, space.f_bavail * space.f_frsize - (48 << 20))
+        blocker = leave_free(self.follower, 48)
         until(lambda: self.follower.id not in self.all.leaders("__groups").values())
         filler = fill_disk(self.full.data)
         self.exhaust_journal(1000)

@@ -12,6 +12,7 @@ fake_node = static_library(
   '../../../support/fake_deletion.c',
   '../../../support/fake_producers.c',
   '../../../support/fake_quarantine.c',
+  '../../../support/fake_reserve.c',
   '../../../support/fake_store.c',
   '../../../support/thresholds.c',
   '../../../support/fake_wire.c',

@@ -66,8 +66,30 @@ START_TEST(preallocation_leaves_the_reserve)
 }
 END_TEST
 
+START_TEST(space_that_other_shards_take_is_noticed_before_the_next_tick)
+{
+    struct scene s;
+
+    scene_begin(&s, 3);
+    s.options.reserve_bytes = 8000000;
+    s.options.shards = 8;
+    scene_restart(&s);
+    simdisk_set_capacity(s.sim, simdisk_used(s.sim) + 12000000);
+    scene_pass_seconds(&s, 1);
+    simdisk_set_capacity(s.sim, simdisk_used(s.sim) + 7000000);
+    ck_assert_int_eq(store_admit(s.store), STATUS_OK);
+    for (int i = 0; i < 12; i++) {
+        scene_append(&s, 0, 1, 10000);
+        scene_settle(&s);
+    }
+    ck_assert_int_eq(store_admit(s.store), STATUS_DISK_FULL);
+    scene_end(&s);
+}
+END_TEST
+
 void add_tests(TCase *tc)
 {
     tcase_add_test(tc, a_deletion_waits_for_room_and_removes_the_spare_file);
     tcase_add_test(tc, preallocation_leaves_the_reserve);
+    tcase_add_test(tc, space_that_other_shards_take_is_noticed_before_the_next_tick);
 }

@@ -35,7 +35,7 @@ shard_scene = static_library(
   include_directories: root,
 )
 shard_scene_wraps = declare_dependency(link_args: [
-  '-Wl,--wrap=log_hold,--wrap=store_admit,--wrap=store_room',
+  '-Wl,--wrap=log_hold,--wrap=store_admit,--wrap=store_admit_above,--wrap=store_room',
   '-Wl,--wrap=log_report_deletion,--wrap=quarantine_tail,--undefined=quarantine_log',
 ])
 on_shard_scene = fake_storage + {

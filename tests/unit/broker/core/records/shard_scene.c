@@ -3,6 +3,7 @@
 
 #include "broker/core/settings/levels.h"
 #include "proto/base/check.h"
+#include "storage/store/reserve.h"
 #include "tests/support/message_text.h"
 
 struct shard_scene scene;
@@ -16,7 +17,8 @@ void __wrap_log_hold(struct log *log, int64_t offset);
 void __wrap_log_report_deletion(const struct log *log, enum deletion_reason reason,
                                 int64_t from, int64_t next);
 bool __wrap_quarantine_tail(struct log *log, int64_t from, enum deletion_reason reason);
-enum status __real_store_admit(const struct store *s);
+enum status __real_store_admit_above(const struct store *s, enum reserve_floor floor);
+enum status __wrap_store_admit_above(const struct store *s, enum reserve_floor floor);
 enum status __wrap_store_admit(const struct store *s);
 uint64_t __wrap_store_room(const struct store *s);
 
@@ -41,7 +43,12 @@ bool __wrap_quarantine_tail(struct log *log, int64_t from, enum deletion_reason 
 
 enum status __wrap_store_admit(const struct store *s)
 {
-    return scene.is_journal_full ? STATUS_THROTTLED : __real_store_admit(s);
+    return __wrap_store_admit_above(s, FLOOR_PRODUCE);
+}
+
+enum status __wrap_store_admit_above(const struct store *s, enum reserve_floor floor)
+{
+    return scene.is_journal_full ? STATUS_THROTTLED : __real_store_admit_above(s, floor);
 }
 
 uint64_t __wrap_store_room(const struct store *s)

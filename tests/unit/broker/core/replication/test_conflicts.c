@@ -137,7 +137,7 @@ START_TEST(a_full_follower_frees_space_after_a_restart)
     fleet_pass_ms(f, 100);
     fleet_start(f, 3);
     fleet_pass_ms(f, 3000);
-    ck_assert_str_eq(fleet_log(f, 3, "t"), _i == 0 ? "2..3/3" : "3..3/3");
+    ck_assert_str_eq(fleet_log(f, 3, "t"), _i == 0 ? "2..3/3" : "5..5/5");
 }
 END_TEST
 

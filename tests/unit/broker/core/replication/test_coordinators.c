@@ -4,6 +4,7 @@
  * coordinator. What was committed is told by whoever that is. */
 #include "storage/machine/machine.h"
 #include "tests/unit/broker/core/replication/fleet.h"
+#include "tests/support/fake_store.h"
 #include "tests/support/suite.h"
 
 #include <stdio.h>
@@ -114,6 +115,18 @@ START_TEST(groups_survive_their_coordinator)
     fleet_pass_ms(f, 4000);
     ck_assert_str_eq(fleet_tell(f, "__groups") + strlen("leader 3 epoch 3 "),
                      "in-sync 2,3,4");
+}
+END_TEST
+
+START_TEST(offsets_are_committed_while_all_disks_are_full)
+{
+    fleet_move(f, "__groups", (const int32_t[]){2, 3, 4}, 3);
+    for (int32_t id = 1; id <= 4; id++)
+        fake_media_mood(fake_wire_media(fleet_wire(f, id)))->reserve_used = 15;
+    fleet_pass_ms(f, 3000);
+    commit_offset(groups_leader(), 42);
+    fetch_offset(groups_leader());
+    ck_assert_ptr_nonnull(strstr(said(groups_leader()), "offset=42"));
 }
 END_TEST
 
@@ -272,5 +285,6 @@ static void add(TCase *c, void (*setup)(void))
 void add_tests(TCase *tc)
 {
     add(tc, begin);
+    tcase_add_test(tc, offsets_are_committed_while_all_disks_are_full);
     add(another_case("two shards"), begin_on_two_shards);
 }

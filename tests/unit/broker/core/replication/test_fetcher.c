@@ -3,6 +3,7 @@
  * What a follower sends to its leader, and when. */
 #include "broker/core/replication/fetcher_inner.h"
 #include "proto/base/pace.h"
+#include "proto/record/marker.h"
 #include "tests/support/suite.h"
 #include "tests/unit/broker/core/records/shard_scene.h"
 
@@ -337,6 +338,49 @@ START_TEST(fetches_and_acknowledgements_fit_into_a_frame)
 }
 END_TEST
 
+/* _i sixteenths of the reserve are used, here and in the next two tests. */
+START_TEST(records_may_use_a_quarter_of_the_reserve)
+{
+    scene_fill(p, 5, 2);
+    scene.media->mood.reserve_used = (unsigned)_i;
+    turn_after(0);
+    ck_assert_int_eq(sent_fetch(0)->partitions[0]->max_bytes > MARKER_BYTES, _i <= 4);
+    answer_fetch(scene_batch(2, 5));
+    ck_assert_int_eq(log_end(p->log), _i <= 4 ? 4 : 2);
+}
+END_TEST
+
+START_TEST(records_that_the_stable_end_waits_for_may_use_half_of_the_reserve)
+{
+    scene_fill(p, 5, 2);
+    p->min_in_sync = p->in_sync_count + 1;
+    scene.media->mood.reserve_used = (unsigned)_i;
+    turn_after(0);
+    answer_fetch(scene_batch(2, 5));
+    ck_assert_int_eq(log_end(p->log), _i <= 8 ? 4 : 2);
+    scene_sync();
+    partition_told(p, log_end(p->log));
+    turn_after(BACKOFF_MOST_MS);
+    ck_assert_uint_eq(sent_fetch(0)->partitions[0]->max_bytes, MARKER_BYTES);
+}
+END_TEST
+
+START_TEST(markers_may_use_all_but_a_sixteenth_of_the_reserve)
+{
+    uint8_t data[2 * MARKER_BYTES];
+
+    for (int64_t i = 0; i < 2; i++) {
+        marker_build((struct marker){PRODUCER_TRANSACTIONAL, 0, true}, 1000,
+                     data + i * MARKER_BYTES);
+        batch_stamp(data + i * MARKER_BYTES, i, 5);
+    }
+    scene.media->mood.reserve_used = (unsigned)_i;
+    turn_after(0);
+    answer_fetch((struct bytes){data, sizeof data});
+    ck_assert_int_eq(log_end(p->log), _i <= 15 ? 2 : 0);
+}
+END_TEST
+
 void add_tests(TCase *tc)
 {
     tcase_add_checked_fixture(tc, setup, scene_close);
@@ -362,4 +406,8 @@ void add_tests(TCase *tc)
     tcase_add_loop_test(tc, a_busy_partition_among_many_is_fetched_alone_for_a_while, 0,
                         2);
     tcase_add_test(tc, fetches_and_acknowledgements_fit_into_a_frame);
+    tcase_add_loop_test(tc, records_may_use_a_quarter_of_the_reserve, 4, 6);
+    tcase_add_loop_test(
+        tc, records_that_the_stable_end_waits_for_may_use_half_of_the_reserve, 8, 10);
+    tcase_add_loop_test(tc, markers_may_use_all_but_a_sixteenth_of_the_reserve, 15, 17);
 }
