@@ -82,11 +82,12 @@ static void on_compacted(void *ctx, struct log *log, const struct store_compacti
     else if (c->status)
         node_log(
             n, LOG_LEVEL_WARN, "log_not_compacted",
-            "%s/%d could not be compacted (%s): trying again in ten minutes",
+            "%s/%d could not be compacted (%s): trying again in ten minutes%s",
             topic_name(n, p), (int)p->number,
             c->status == STATUS_MESSAGE_TOO_LARGE
                 ? "a batch decompresses to more than 64 MiB, or an eighth of memory.limit"
-                : status_text(c->status));
+                : status_text(c->status),
+            c->status == STATUS_NO_SPACE ? ", or when there is room" : "");
     else
         node_log(n, LOG_LEVEL_INFO, "log_compacted",
                  "%s/%d is compacted up to offset %" PRId64 ": %" PRIu64

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "storage/store/compaction/compactor.h"
 
+#include "proto/base/amount.h"
 #include "proto/base/check.h"
 #include "proto/base/mark.h"
 #include "proto/base/memory.h"
@@ -15,7 +16,7 @@ enum {
     UNFOLDED_PER_BYTE = 8, /* before it counts for more */
     RUNS_PER_TICK = 128,   /* however small the logs are: each costs three syncs */
     GROUP_SEGMENTS_MAX = 64,
-    RETRY_MS = 10 * 60 * 1000
+    FULL_DISK_SPEEDUP = 4, /* producers wait for the result */
 };
 
 /* A piece is read, looked at and written in one go, while nothing else runs on the shard.
@@ -136,9 +137,10 @@ void compactor_consider(struct store *s, struct log *log)
     if (PLANT(42) && (s->compactor.first != NULL || s->compactor.log != NULL))
         return;
     if (log->compacting || s->closing || s->no_space || !log->config.compacts ||
-        log->cut != NULL || s->now.mono_ms < log->compact_after_ms ||
+        log->cut != NULL || !log_may_retry_compaction(log) ||
         s->settings_state == SETTINGS_STALE)
         return;
+    log_roll_if_disk_full(log);
     limit = limit_of(log, wall_ms);
     if (limit <= log->segments[0]->base)
         return;
@@ -180,7 +182,7 @@ static void fail(struct compactor *c, enum status status)
 
     c->report.status = status;
     if (status != STATUS_NOT_FOUND) {
-        c->log->compact_after_ms = s->now.mono_ms + RETRY_MS;
+        log_defer_compaction(c->log, status == STATUS_NO_SPACE ? c->kept_bytes + 1 : 0);
         if (s->options.on_compacted != NULL)
             s->options.on_compacted(s->options.ctx, c->log, &c->report);
     }
@@ -200,7 +202,7 @@ static void succeed(struct compactor *c)
         if (c->rule.upto < c->limit)
             c->log->compact_resume = c->rule.upto;
         else
-            c->log->compact_after_ms = s->now.mono_ms + RETRY_MS; /* it is still due */
+            log_defer_compaction(c->log, 0); /* it is still due */
     }
     compact_finished(&c->log->compacted, clean_end, c->tombstones_from, s->now.wall_ms);
     /* Otherwise replicas would ask each other for new runs without end. */
@@ -480,6 +482,7 @@ static enum status copy_batch(struct compactor *c, struct bytes data,
     stays = pass.left > 0 ||
             compact_needs(before, &c->log->epochs, c->log->producers, c->group_end);
     c->changed |= !stays || pass.left < before->count;
+    c->kept_bytes += stays ? out->len - at : 0;
     if (!stays || !c->writes)
         out->len = at;
     if (!c->writes)
@@ -499,6 +502,8 @@ static enum status copy_batch(struct compactor *c, struct bytes data,
 static uint32_t choose_group(const struct compactor *c, uint32_t first)
 {
     const struct log *log = c->log;
+    const uint64_t bytes_max =
+        amount_min(log_segment_limit(log), store_space_above(log->store, FLOOR_PRODUCE));
     struct compact_segment list[GROUP_SEGMENTS_MAX];
     uint32_t n = 0;
 
@@ -511,17 +516,7 @@ static uint32_t choose_group(const struct compactor *c, uint32_t first)
             break;
         list[n++] = (struct compact_segment){s->base, s->next, s->size};
     }
-    return n == 0 ? 0 : (uint32_t)compact_group(list, n, log_segment_limit(log));
-}
-
-/* The new file must fit beside the old ones, and may take half of what is kept free for
- * hard times, as it makes room in the end. */
-static bool has_room(struct compactor *c)
-{
-    const struct store *s = store_of(c);
-
-    return store_space_left(s) >=
-           rewrite_old_bytes(&c->rewrite) + s->options.reserve_bytes / 2;
+    return n == 0 ? 0 : (uint32_t)compact_group(list, n, bytes_max);
 }
 
 /* A segment alone is written only once it is known that something goes. */
@@ -552,10 +547,8 @@ static void begin_group(struct compactor *c, bool writes)
     compact_transactions_begin_group(&c->transactions, c->group_base);
     c->writes = writes || count > 1;
     c->changed = false;
-    if (c->writes && !has_room(c))
-        stop(c, STATUS_NO_SPACE);
-    else
-        read_on(c);
+    c->kept_bytes = 0;
+    read_on(c);
 }
 
 static void compactor_begin_copying(struct compactor *c)
@@ -617,13 +610,21 @@ static void go_on_mapping(struct compactor *c, enum status st)
 
 static void go_on_copying(struct compactor *c, enum status st)
 {
+    const struct store *s = store_of(c);
     struct rewrite *w = &c->rewrite;
+    const bool begins_writing =
+        c->changed && !c->writes &&
+        (c->at == c->group_end ||
+         rewrite_old_bytes(w) <= store_space_above(s, FLOOR_PRODUCE));
 
     if (st == STATUS_OK && c->at > c->group_end)
         st = STATUS_CORRUPT; /* the last batch reaches into the next file */
     if (st) {
         stop(c, st);
-    } else if (c->changed && !c->writes) {
+    } else if ((c->writes || begins_writing) &&
+               c->kept_bytes - w->written > store_space_above(s, FLOOR_COMPACT)) {
+        stop(c, STATUS_NO_SPACE);
+    } else if (begins_writing) {
         c->at = c->group_base;
         begin_group(c, true);
     } else if (c->at < c->group_end && rewrite_is_full(w)) {
@@ -675,9 +676,8 @@ static enum status compactor_take_read(struct compactor *c, struct log_read *rea
         compactor_note_damage(c, c->log->segments[log_find_segment(c->log, read->from)]);
     else if (st == STATUS_OK)
         compactor_count_trailing_bytes(c);
-    c->moved += read->bytes > c->unfolded / UNFOLDED_PER_BYTE
-                    ? read->bytes
-                    : c->unfolded / UNFOLDED_PER_BYTE;
+    c->moved += amount_max(read->bytes, c->unfolded / UNFOLDED_PER_BYTE) /
+                (store_admit(store_of(c)) == STATUS_DISK_FULL ? FULL_DISK_SPEEDUP : 1);
     return st;
 }
 
@@ -722,6 +722,8 @@ static void compactor_begin_run(struct compactor *c)
     CHECK(c->step == COMPACTOR_IDLE && job.log->compacting);
     c->step = COMPACTOR_MAPS;
     c->log = job.log;
+    c->log->compact_after_ms = 0;
+    c->kept_bytes = 0;
     c->limit = job.limit;
     c->batch_end = 0;
     c->damaged_from = INT64_MAX;

@@ -13,6 +13,9 @@
  * - copy: read the segments, oldest first, and write them anew without what has a newer
  *   record (rewrite.h); those in which nothing changes are left alone.
  *
+ * A segment whose copy might reach into the disk reserve is first read to its end, and is
+ * written only if what stays of it fits above FLOOR_COMPACT.
+ *
  * A segment with damaged records is left as it is. The log then counts as dirty from
  * there on and keeps its later tombstones, as a repair may bring back what they delete.
  *
@@ -62,6 +65,7 @@ struct compactor {
     int64_t batch_end; /* of the batch before: no checksum covers offsets */
     /* The segments that become one file. */
     int64_t group_base, group_end;
+    uint64_t kept_bytes; /* of them so far, written or not */
     bool changed;
     bool writes; /* false: as long as nothing changes there is nothing to write */
     struct rewrite rewrite;

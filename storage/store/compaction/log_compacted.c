@@ -2,8 +2,13 @@
  *
  *
  * What a log knows and tells about its own compaction and that of other replicas. */
+#include "proto/base/threshold.h"
 #include "proto/record/compacted_copy.h"
 #include "storage/store/store_inner.h"
+
+enum { RETRY_MS = 10 * 60 * 1000, RETRY_WITH_SPACE_MS = 10 * 1000 };
+/* A full disk closes no smaller segment. */
+THRESHOLD(EARLY_ROLL_BYTES, 1024 * 1024, 1024);
 
 int64_t log_sparse_end(const struct log *log)
 {
@@ -116,4 +121,28 @@ bool log_lags_horizon(const struct log *log)
 
     return log->config.compacts && wanted > log_active(log)->base &&
            wanted > log->start && wanted <= log->end;
+}
+
+void log_defer_compaction(struct log *log, uint64_t needs_bytes)
+{
+    log->compact_after_ms = log->store->now.mono_ms + RETRY_MS;
+    log->compact_needs_bytes = needs_bytes;
+}
+
+bool log_may_retry_compaction(const struct log *log)
+{
+    const int64_t wait_ms = log->compact_after_ms - log->store->now.mono_ms;
+
+    return wait_ms <= 0 ||
+           (log->compact_needs_bytes > 0 && wait_ms <= RETRY_MS - RETRY_WITH_SPACE_MS &&
+            store_space_above(log->store, FLOOR_COMPACT) >= log->compact_needs_bytes);
+}
+
+void log_roll_if_disk_full(struct log *log)
+{
+    if (store_admit(log->store) != STATUS_DISK_FULL ||
+        log_active(log)->size < EARLY_ROLL_BYTES)
+        return;
+    log_add_segment(log, log->end);
+    store_mark_dirty(log->store, log);
 }

@@ -246,6 +246,7 @@ static void rewrite_on_written(struct rewrite *w)
     const size_t len = w->iov.iov_len < w->used ? w->iov.iov_len : w->used;
 
     w->log->store->stats.segment_bytes_written += w->iov.iov_len;
+    w->log->store->space_owed += len;
     memmove(w->buffer, w->buffer + len, w->used - len);
     w->used -= len;
     w->written += len;

@@ -138,7 +138,8 @@ struct log {
     bool is_flush_paused;                 /* until flush_resume */
     unsigned tail_failures;               /* consecutive failed reads of the last block */
     unsigned index_writes;                /* aborted indexes that are being written */
-    int64_t compact_after_ms; /* it failed: not again before this moment (mono) */
+    int64_t compact_after_ms;     /* it failed: not again before this moment (mono) */
+    uint64_t compact_needs_bytes; /* or sooner, with this much space; 0: not sooner */
     int64_t compact_resume; /* where the key map was full behind damage; 0: it was not */
     TAILQ_ENTRY(log) dirty_link;
     TAILQ_ENTRY(log) queue_link;
@@ -211,6 +212,11 @@ void log_forget_lost_outcomes(struct log *log);
 void log_end_copy(struct log *log);
 /* The horizon wants records compacted that lie in the active segment. */
 bool log_lags_horizon(const struct log *log);
+/* For ten minutes, or until `needs_bytes` are free for it, unless that is 0. */
+void log_defer_compaction(struct log *log, uint64_t needs_bytes);
+bool log_may_retry_compaction(const struct log *log);
+/* On a full disk no append will close the active segment for compaction. */
+void log_roll_if_disk_full(struct log *log);
 /* Raise log_sparse_end and log_buried_end, in memory at once and with a frame in the
  * group that is returned. */
 journal_seq log_announce_gaps(struct log *log, int64_t sparse_end, int64_t buried_end);

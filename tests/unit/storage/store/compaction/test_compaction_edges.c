@@ -177,12 +177,12 @@ START_TEST(a_segment_in_which_nothing_changes_is_not_rewritten)
 }
 END_TEST
 
-START_TEST(a_run_leaves_half_of_the_reserve_free)
+START_TEST(a_run_leaves_a_quarter_of_the_reserve_free)
 {
     struct table *t = open_dirty_table();
 
     simdisk_set_capacity(t->scene.sim,
-                         simdisk_used(t->scene.sim) + t->scene.options.reserve_bytes / 2);
+                         simdisk_used(t->scene.sim) + t->scene.options.reserve_bytes / 4);
     table_compact(t);
     ck_assert_int_eq(t->report.status, STATUS_NO_SPACE);
     table_check(t, 0);
@@ -496,6 +496,91 @@ START_TEST(no_run_begins_while_the_settings_are_stale)
 }
 END_TEST
 
+static void leave_for_compaction(struct table *t, int kib)
+{
+    simdisk_set_capacity(t->scene.sim, simdisk_used(t->scene.sim) +
+                                           t->scene.options.reserve_bytes /
+                                               FLOOR_PRODUCE * FLOOR_COMPACT +
+                                           (uint64_t)kib * KIB);
+}
+
+/* One sealed segment of 4 MiB, of which about 2.5 MiB stay. */
+static struct table *open_large_table(void)
+{
+    struct table *t = table_open(1, INT64_C(4) * MIB);
+
+    t->keys = 4000;
+    table_fill(t, 2);
+    return t;
+}
+
+START_TEST(a_full_disk_needs_room_only_for_what_stays_of_the_active_segment)
+{
+    struct table *t = table_open(1, INT64_C(64) * MIB);
+
+    t->keys = 10;
+    while (log_bytes(t->log) < UINT64_C(4) * MIB)
+        table_append_batch(t);
+    table_commit(t, 12);
+    ck_assert_uint_eq(log_segment_count(t->log), 1);
+    leave_for_compaction(t, 64 * KIB); /* the journal adds a file before the run */
+    hold_first_read(t);
+    leave_for_compaction(t, 100);
+    table_tick(t);
+    release_reads(t);
+    ck_assert_uint_eq(t->runs, 1);
+    ck_assert_int_eq(t->report.status, STATUS_OK);
+    ck_assert_int_eq(table_check(t, log_end(t->log)), 0);
+    table_close(t);
+}
+END_TEST
+
+START_TEST(a_copy_that_cannot_fit_is_not_written_and_waits_for_room)
+{
+    struct table *t = open_large_table();
+    const struct store_stats *stats = &t->scene.store->stats;
+    const uint64_t written = stats->segment_bytes_written;
+
+    hold_first_read(t);
+    leave_for_compaction(t, 2000);
+    table_tick(t);
+    release_reads(t);
+    table_commit(t, 60);
+    ck_assert_uint_eq(t->runs, 1);
+    ck_assert_int_eq(t->report.status, STATUS_NO_SPACE);
+    ck_assert_uint_eq(stats->segment_bytes_written, written);
+    leave_for_compaction(t, 3200);
+    table_commit(t, 10);
+    ck_assert_int_eq(t->report.status, STATUS_OK);
+    ck_assert_int_eq(table_check(t, t->report.clean_end), 0);
+    table_close(t);
+}
+END_TEST
+
+START_TEST(a_copy_is_removed_when_others_take_its_room)
+{
+    struct table *t = open_large_table();
+    uint64_t used;
+
+    hold_first_read(t);
+    used = simdisk_used(t->scene.sim);
+    simdisk_release(t->scene.sim);
+    while (t->scene.store->compactor.rewrite.written == 0)
+        scene_turn(&t->scene);
+    leave_for_compaction(t, 1000);
+    table_compact(t);
+    ck_assert_int_eq(t->report.status, STATUS_NO_SPACE);
+    ck_assert_uint_eq(simdisk_used(t->scene.sim), used);
+    table_check(t, 0);
+    simdisk_set_capacity(t->scene.sim, 0);
+    table_commit(t, 9);
+    ck_assert_uint_eq(t->runs, 1);
+    table_commit(t, 10);
+    ck_assert_int_eq(t->report.status, STATUS_OK);
+    table_close(t);
+}
+END_TEST
+
 void add_tests(TCase *tc)
 {
     tcase_add_test(tc, no_run_begins_while_the_settings_are_stale);
@@ -504,7 +589,7 @@ void add_tests(TCase *tc)
     tcase_add_test(tc, a_run_reports_its_work_and_is_remembered);
     tcase_add_test(tc, a_log_that_is_deleted_during_its_run_goes_when_the_run_ends);
     tcase_add_test(tc, a_segment_in_which_nothing_changes_is_not_rewritten);
-    tcase_add_test(tc, a_run_leaves_half_of_the_reserve_free);
+    tcase_add_test(tc, a_run_leaves_a_quarter_of_the_reserve_free);
     tcase_add_test(tc, a_batch_of_an_unknown_codec_ends_the_run);
     tcase_add_loop_test(tc, the_audit_refuses_a_batch_that_cannot_be_decompressed, 0, 2);
     tcase_add_test(tc, an_emptied_batch_without_timestamps_is_no_damage);
@@ -520,4 +605,7 @@ void add_tests(TCase *tc)
                         2);
     tcase_add_loop_test(tc, the_audit_checks_an_unfiltered_batch_by_its_checksum_alone, 0,
                         2);
+    tcase_add_test(tc, a_full_disk_needs_room_only_for_what_stays_of_the_active_segment);
+    tcase_add_test(tc, a_copy_that_cannot_fit_is_not_written_and_waits_for_room);
+    tcase_add_test(tc, a_copy_is_removed_when_others_take_its_room);
 }

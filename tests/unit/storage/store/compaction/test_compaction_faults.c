@@ -273,7 +273,7 @@ static int64_t file_length(bool is_replacement, uint32_t *crc)
 }
 
 /* A run fails and changes no file. Without the fault the next one succeeds, ten minutes
- * later. Returns the report of the first. */
+ * later, or ten seconds after a lack of space. Returns the report of the first. */
 static struct store_compaction expect_failed_run(void)
 {
     uint32_t crc_before = 0, crc_after = 1;
@@ -290,8 +290,9 @@ static struct store_compaction expect_failed_run(void)
     fault = FAULT_NONE;
     failure = FAILURE_NONE;
     read_back_fails = false;
-    table->scene.now.mono_ms += RETRY_MS - 30000;
-    for (int i = 0; i < 29; i++)
+    if (report.status != STATUS_NO_SPACE)
+        table->scene.now.mono_ms += RETRY_MS - 30000;
+    for (int i = 0; i < (report.status != STATUS_NO_SPACE ? 29 : 9); i++)
         table_tick(table);
     ck_assert_uint_eq(table->runs, 1);
     table_compact(table);
@@ -401,7 +402,7 @@ START_TEST(no_copy_is_begun_without_room_for_it)
     uint32_t crc;
 
     begin();
-    /* There is room for the copy itself, but half of the reserve must stay free. */
+    /* There is room for the copy itself, but the disk is below FLOOR_COMPACT. */
     table->scene.store->options.reserve_bytes = UINT64_C(4) << 30;
     simdisk_set_capacity(table->scene.sim, UINT64_C(1) << 30);
     table_compact(table);
