@@ -426,12 +426,14 @@ void leader_follow(struct quorum *q)
 void leader_look_for(struct quorum *q)
 {
     const struct voter_set *newest = voters_newest(&q->voters);
-    size_t all = newest->count + q->o.bootstrap_count, at = q->looked++ % all;
+    size_t all = newest->count + q->o.bootstrap_count, at = q->looked % all;
     const struct voter *v =
         at < newest->count ? &newest->voters[at] : &q->configured[at - newest->count];
 
     if (q->now.mono_ms < q->fetch_ms)
         return;
+    q->looked++;
+    q->failures = 0;
     q->fetch_ms = q->now.mono_ms + q->o.times.election_timeout / 4;
     if (v->node_id != q->o.node_id && is_at_rest(q))
         fetch_from(q, v->node_id, &v->at, 0);
