@@ -117,6 +117,16 @@ static bool tell_broker(struct request *r, Leat__BrokerInfo *out, int32_t node_i
     return out->host != NULL && out->rack != NULL;
 }
 
+/* librdkafka can lose the new leaders for a second if the answer that names them also
+ * removes the old one. */
+static bool metadata_lists_broker(const struct node *n, const struct request *r,
+                                  const struct image_broker *b)
+{
+    return b->state != BROKER_FENCED ||
+           (r->is_patient && b->node_id == n->view.failover.node_id &&
+            n->now.mono_ms < n->view.failover.until_ms);
+}
+
 /* Those that are up; before anybody has registered there is but this one. */
 static bool describe_brokers(const struct node *n, struct request *r,
                              Leat__MetadataResponse *a)
@@ -128,7 +138,7 @@ static bool describe_brokers(const struct node *n, struct request *r,
     for (size_t i = 0; i < n->image->broker_count; i++) {
         const struct image_broker *b = &n->image->brokers[i];
 
-        if (b->state != BROKER_FENCED &&
+        if (metadata_lists_broker(n, r, b) &&
             !tell_broker(r, a->brokers[a->n_brokers++], b->node_id,
                          address_of(n, b, r->listener), b->rack))
             return false;

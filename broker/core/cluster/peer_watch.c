@@ -8,6 +8,8 @@
 
 #include <stdlib.h>
 
+enum { FAILOVER_MS = 500 };
+
 /* One registration of an active broker, at one address. */
 struct watched_peer {
     struct peer_watch *watch; /* NULL: forgotten, and freed when its call ends */
@@ -35,6 +37,7 @@ struct peer_watch {
     struct map peers; /* struct watched_peer, by call.to */
     LIST_HEAD(, held_poll) held;
     int64_t wait_ms; /* of a poll: a quarter of a session */
+    struct failover failover;
     bool is_stopped;
 };
 
@@ -60,6 +63,8 @@ static void peer_on_answer(struct watched_peer *p)
     struct node *n = p->watch->node;
     const bool was_confirmed = peer_is_confirmed(p);
 
+    if (p->watch->failover.node_id == p->call.to)
+        p->watch->failover.until_ms = 0;
     p->has_answered = true;
     p->failed_ms = INT64_MAX;
     p->refused_ms = INT64_MIN;
@@ -75,6 +80,9 @@ static void peer_on_failure(struct watched_peer *p)
     const int64_t now_ms = n->now.mono_ms;
     int64_t pause_ms;
 
+    if (p->failed_ms == INT64_MAX && p->has_answered &&
+        p->call.status != STATUS_TIMED_OUT)
+        p->watch->failover = (struct failover){p->call.to, now_ms + FAILOVER_MS};
     if (p->failed_ms == INT64_MAX)
         p->failed_ms = now_ms;
     if (p->call.status == STATUS_REFUSED && p->has_answered && p->refused_ms == INT64_MIN)
@@ -184,6 +192,11 @@ void peer_watch_report(const struct peer_watch *w, Leat__BrokerHeartbeatRequest 
         if (p != NULL && peer_is_unreachable(p))
             q->unreachable[q->n_unreachable++] = b->node_id;
     }
+}
+
+struct failover peer_watch_failover(const struct peer_watch *w)
+{
+    return w->failover;
 }
 
 int64_t peer_watch_refused_ms(const struct peer_watch *w, int32_t node_id)

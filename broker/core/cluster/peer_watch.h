@@ -28,6 +28,9 @@ void peer_watch_serve(struct peer_watch *w, struct request *r);
 /* Fills in `unconfirmed` and `unreachable`, from an arena without a limit. */
 void peer_watch_report(const struct peer_watch *w, Leat__BrokerHeartbeatRequest *q,
                        struct arena *arena);
+/* The broker whose connection has closed last, unless it has answered since. Until
+ * `until_ms` (mono), its partitions are expected to get other leaders. */
+struct failover peer_watch_failover(const struct peer_watch *w);
 /* When the broker's port first refused a connection after its last answer (mono_ms).
  * INT64_MIN if it has not, or if the broker never answered. */
 int64_t peer_watch_refused_ms(const struct peer_watch *w, int32_t node_id);

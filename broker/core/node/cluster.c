@@ -34,8 +34,8 @@ static bool views_differ(const struct cluster_view *a, const struct cluster_view
            a->leads_until_ms != b->leads_until_ms ||
            a->settings_until_ms != b->settings_until_ms ||
            a->has_joined != b->has_joined || a->redirect_ms != b->redirect_ms ||
-           a->controller_at.port != b->controller_at.port ||
-           strcmp(a->controller_at.host, b->controller_at.host) != 0;
+           a->failover.until_ms != b->failover.until_ms ||
+           !endpoint_equal(&a->controller_at, &b->controller_at);
 }
 
 /* Once, when it has joined. A new cluster has its level only when it has its voters. */
@@ -83,6 +83,7 @@ static void look(struct node *n)
                              ? n->now.mono_ms
                              : n->view.registered_ms;
     view.controller_applied = member_link_controller_applied(inner(n)->member);
+    view.failover = peer_watch_failover(inner(n)->peers);
     view_fill_lease(n, &view);
     if (view.has_joined)
         tell_listeners(n);

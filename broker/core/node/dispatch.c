@@ -162,10 +162,11 @@ void node_request(struct node *n, struct request *r, struct instant now)
         request_refuse(r, STATUS_CLUSTER_AUTHORIZATION_FAILED, NULL);
     else if (n->stopping)
         request_refuse(r, STATUS_SHUTTING_DOWN, NULL);
-    else if (!lease_has_joined(n) && r->peer < 0 && r->row->metadata != RPC_WAIT_NEVER) {
-        if (!node_wait_early(n, r))
-            request_refuse(r, STATUS_NOT_READY, NULL);
-    } else if (lease_has_joined(n) && (refusal = permit_request(r, &why)) != STATUS_OK)
+    else if (request_is_early(n, r))
+        node_wait_early(n, r);
+    else if (!lease_has_joined(n) && r->peer < 0 && r->row->metadata != RPC_WAIT_NEVER)
+        request_refuse(r, STATUS_NOT_READY, NULL);
+    else if (lease_has_joined(n) && (refusal = permit_request(r, &why)) != STATUS_OK)
         request_refuse(r, refusal, why != NULL ? "%s" : NULL, why);
     else
         send_on(n, r, route);

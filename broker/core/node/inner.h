@@ -285,10 +285,10 @@ void request_forward(struct node *n, struct request *r);
 /* The metadata may have come as far as answers wait for. */
 void forwards_turn(struct node *n);
 
-/* early.c: questions that came before this broker knew its cluster. */
+/* early.c: requests that wait until this broker knows its cluster, or new leaders. */
 
-/* False: there is no reason to wait any more. */
-bool node_wait_early(struct node *n, struct request *r);
+bool request_is_early(const struct node *n, const struct request *r);
+void node_wait_early(struct node *n, struct request *r);
 void node_early_turn(struct node *n);
 
 /* deletion_settings.c, on shard 0. The first runs once a second and after each change. */

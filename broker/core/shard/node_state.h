@@ -67,6 +67,10 @@ struct node {
         int64_t heard_until_ms, leads_until_ms, settings_until_ms;
         int64_t redirect_ms; /* from then on; 0: never */
         bool has_joined;
+        struct failover { /* see peer_watch_failover */
+            int32_t node_id;
+            int64_t until_ms;
+        } failover;
     } view;
     /* What shard 0 told about the wall clock (node/clock.h). */
     struct clock_view {

@@ -48,6 +48,7 @@ struct fleet {
     int32_t forger;
     struct bytes forged_records;
     fleet_filter *filter;
+    bool refuses;
     struct voter controller;
     unsigned turn; /* which shard gets the next request */
     unsigned shards;
@@ -194,7 +195,7 @@ static void deliver(struct fleet *f, struct carried *c)
 
     if (!to->up) {
         c->state = ANSWERED;
-        c->request.status = STATUS_UNREACHABLE;
+        c->request.status = f->refuses ? STATUS_REFUSED : STATUS_UNREACHABLE;
         return;
     }
     if (f->filter != NULL)
@@ -382,6 +383,11 @@ void fleet_stop(struct fleet *f, int32_t node_id)
 {
     f->brokers[node_id].up = false;
     fake_wire_close(f->brokers[node_id].wire);
+}
+
+void fleet_refuse_when_stopped(struct fleet *f)
+{
+    f->refuses = true;
 }
 
 void fleet_start(struct fleet *f, int32_t node_id)

@@ -54,6 +54,8 @@ void fleet_freeze(struct fleet *f, int32_t node_id, bool frozen);
 /* A broker ends cleanly, and comes again as another process. */
 void fleet_stop(struct fleet *f, int32_t node_id);
 void fleet_start(struct fleet *f, int32_t node_id);
+/* From now on, calls to a stopped broker end with REFUSED instead of UNREACHABLE. */
+void fleet_refuse_when_stopped(struct fleet *f);
 /* Its disk is held: nothing becomes durable. */
 void fleet_hold_disk(struct fleet *f, int32_t node_id, bool held);
 

@@ -4,6 +4,7 @@
  */
 #include "broker/core/cluster/controller.h"
 #include "broker/core/cluster/findings.h"
+#include "broker/core/metadata/image.h"
 #include "broker/core/shard/node_state.h"
 #include "tests/support/suite.h"
 #include "tests/unit/broker/core/replication/fleet.h"
@@ -73,7 +74,8 @@ static void assert_metadata_stays_for(int64_t ms)
 
 START_TEST(a_broker_whose_port_refuses_is_fenced_at_once)
 {
-    firewall = (struct firewall){.polls = STATUS_REFUSED, .others = STATUS_REFUSED};
+    firewall.polls = STATUS_UNREACHABLE; /* the connection closes */
+    fleet_refuse_when_stopped(f);
     fleet_stop(f, 2);
     fleet_pass_ms(f, 10);
     ck_assert_int_eq(partition_now()->leader, 3);
@@ -94,6 +96,61 @@ START_TEST(a_new_controller_hears_the_other_brokers_before_it_fences_a_dead_one)
     fleet_heal(f);
     fleet_pass_ms(f, SESSION_MS - POLL_MS - 200);
     ck_assert(!image_is_active(controller_node()->image, 2));
+}
+END_TEST
+
+static struct {
+    struct request request;
+    size_t brokers; /* 0: no answer yet */
+    int32_t leader;
+} metadata;
+
+static void metadata_on_answer(struct request *r)
+{
+    const Leat__MetadataResponse *a = (const void *)r->answer;
+
+    metadata.brokers = a->n_brokers;
+    metadata.leader = a->topics[0]->partitions[0]->leader;
+    arena_release(&r->arena);
+}
+
+static void metadata_ask_as_kafka_client(void)
+{
+    static Leat__MetadataRequest q = LEAT__METADATA_REQUEST__INIT;
+    struct node *n = fake_wire_node(fleet_wire(f, 3), 0);
+
+    q.all_topics = true;
+    metadata.brokers = 0;
+    metadata.request = (struct request){.row = rpc_api_row(RPC_METADATA),
+                                        .header = &q.base,
+                                        .peer = -1,
+                                        .is_patient = true,
+                                        .arrived = fake_wire_now(fleet_wire(f, 3)),
+                                        .finished = metadata_on_answer};
+    arena_init(&metadata.request.arena, 0);
+    node_request(n, &metadata.request, metadata.request.arrived);
+    fleet_pass_ms(f, 1);
+}
+
+/* The broker turns out to be dead, to answer again, or to be silent. */
+START_TEST(metadata_waits_for_the_outcome_of_a_closed_connection)
+{
+    firewall.polls = STATUS_UNREACHABLE;
+    if (_i != 1)
+        fleet_stop(f, 2);
+    while (fake_wire_node(fleet_wire(f, 3), 0)->view.failover.until_ms == 0)
+        fleet_pass_ms(f, 1);
+    metadata_ask_as_kafka_client();
+    ck_assert_uint_eq(metadata.brokers, 0);
+    firewall.polls = STATUS_OK;
+    if (_i == 0)
+        fleet_refuse_when_stopped(f);
+    fleet_pass_ms(f, _i == 2 ? 500 : 20);
+    ck_assert_uint_eq(metadata.brokers, 4);
+    ck_assert_int_eq(metadata.leader, _i == 0 ? 3 : 2);
+    fleet_pass_ms(f, 500);
+    metadata_ask_as_kafka_client();
+    ck_assert_uint_eq(metadata.brokers, _i == 0 ? 3 : 4);
 }
 END_TEST
 
@@ -229,6 +286,7 @@ void add_tests(TCase *tc)
     tcase_add_test(tc, a_broker_whose_port_refuses_is_fenced_at_once);
     tcase_add_test(tc,
                    a_new_controller_hears_the_other_brokers_before_it_fences_a_dead_one);
+    tcase_add_loop_test(tc, metadata_waits_for_the_outcome_of_a_closed_connection, 0, 3);
     tcase_add_test(tc, a_broker_that_is_only_silent_has_its_whole_session);
     tcase_add_loop_test(tc, a_pause_shorter_than_a_session_changes_nothing, 0, 5);
     tcase_add_loop_test(
