@@ -26,6 +26,7 @@ void *answer_unpack(const struct ask *a, struct arena *arena)
 void client_ask(struct client *c, int broker, unsigned way, struct ask *a,
                 const ProtobufCMessage *header, struct bytes payload)
 {
+    broker = net_resolve(c->town->net, c->party, broker, (int)c->town->swarm->brokers);
     if (!c->speaks_kafka || !kafka_link_ask(c->kafka, broker, way, a, header, payload))
         net_ask(c->town->net, c->party, broker, way, a, header, payload);
 }

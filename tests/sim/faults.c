@@ -19,6 +19,8 @@ struct lasting {
     struct trouble *trouble;
     struct fault fault;
     bool cut[PARTIES][PARTIES]; /* what it cut */
+    bool blocked[PARTIES][BROKERS_MAX];
+    enum net_block block;
     struct lasting *next;
 };
 
@@ -159,6 +161,54 @@ static void heal(struct lasting *l)
             }
 }
 
+/* ---- firewalls and names ---- */
+
+static void fault_block(struct lasting *l, int from, int to)
+{
+    if (from == to)
+        return;
+    l->blocked[from][to] = true;
+    net_block(l->trouble->net, from, to, l->block);
+    net_reset(l->trouble->net, from, to, l->block == NET_DROP);
+}
+
+static void fault_unblock(const struct lasting *l)
+{
+    for (int from = 0; from < PARTIES; from++)
+        for (int to = 0; to < BROKERS_MAX; to++)
+            if (l->blocked[from][to])
+                net_unblock(l->trouble->net, from, to, l->block);
+}
+
+/* Between one broker and all others, or some of them. */
+static void fault_firewall(struct lasting *l, enum net_block how, bool blocks_inbound,
+                           bool blocks_outbound)
+{
+    struct prng p = world_stream((uint64_t)l->fault.b, "firewall", 0);
+    const bool is_partial = chance_one_in(&p, 3);
+
+    l->block = how;
+    for (int other = 0; other < l->trouble->swarm->brokers; other++) {
+        if (is_partial && chance_one_in(&p, 2))
+            continue;
+        if (blocks_inbound)
+            fault_block(l, other, (int)l->fault.a);
+        if (blocks_outbound)
+            fault_block(l, (int)l->fault.a, other);
+    }
+}
+
+static void fault_stale_name(struct lasting *l, struct sim_broker *b)
+{
+    struct prng p = world_stream((uint64_t)l->fault.b, "stale name", 0);
+
+    sim_broker_kill(b, SIMDISK_PROCESS, l->fault.length / 8);
+    l->block = (enum net_block)prng_below(&p, NET_BLOCKS);
+    for (int party = 0; party < PARTIES; party++)
+        if (!chance_one_in(&p, 3))
+            fault_block(l, party, b->number);
+}
+
 /* ---- odd messages --------------------------------------------------------------------
  */
 
@@ -236,6 +286,11 @@ static void begin(struct lasting *l)
     case SWARM_split: cut_camps(l, f->b, -1); break;
     case SWARM_bridge: cut_camps(l, f->b, (int)f->a); break;
     case SWARM_alone: cut_from_all(l, (int)f->a, true, false); break;
+    case SWARM_refuse: fault_firewall(l, NET_REFUSE, true, f->b % 2 == 1); break;
+    case SWARM_no_connect:
+        fault_firewall(l, NET_DROP, f->b % 2 == 0, f->b % 2 == 1);
+        break;
+    case SWARM_stale_name: fault_stale_name(l, b); break;
     case SWARM_slow_disk: b->disk_slow = 1 + f->b % 100; break;
     case SWARM_odd: make_odd(l, true); break;
     case SWARM_full: sim_broker_fill(b, (uint64_t)(f->b % (1 << 20)) + 1); break;
@@ -273,6 +328,9 @@ static void end(struct lasting *l)
         break;
     case SWARM_unreadable: simdisk_refuse_reads(b->disk, NULL, 0, 0); break;
     case SWARM_files: simdisk_behaviour(b->disk)->descriptors_max = 0; break;
+    case SWARM_refuse:
+    case SWARM_no_connect:
+    case SWARM_stale_name: fault_unblock(l); break;
     default: heal(l); break;
     }
 }
@@ -507,6 +565,16 @@ static bool fault_unreadable(struct trouble *t, const struct fault *f)
     return true;
 }
 
+/* Most drawn lengths are below a session, after which an unreachable leader hands over.
+ */
+static void fault_unreachable(struct trouble *t, const struct fault *f)
+{
+    struct fault longer = *f;
+
+    longer.length += f->b / 2 % 3 * 2 * SECOND;
+    last(t, &longer);
+}
+
 static void blackout(struct trouble *t, const struct fault *f)
 {
     for (int64_t i = 0; i < t->swarm->brokers; i++)
@@ -545,6 +613,9 @@ static bool strike(struct trouble *t, const struct fault *f)
     case SWARM_leap: return fault_leap(t, f);
     case SWARM_forget: return fault_forget(t, f);
     case SWARM_unreadable: return fault_unreadable(t, f);
+    case SWARM_refuse:
+    case SWARM_no_connect:
+    case SWARM_stale_name: fault_unreachable(t, f); break;
     case SWARM_reset: net_break(t->net, (int)f->a, false); break;
     case SWARM_deaf: net_break(t->net, (int)f->a, true); break;
     case SWARM_sync_error:

@@ -34,11 +34,20 @@ static void step_later(struct keeper *k, moment in)
     world_set(w, &k->step, w->now + in);
 }
 
+/* Like one process after another, each of which may be sent to a deposed coordinator. A
+ * commit would wait there until the lease ends, so it is given up earlier. */
+static bool keeper_roams(const struct keeper *k)
+{
+    const struct town *t = k->client.town;
+
+    return t->swarm->refuse > 0 && !t->resting;
+}
+
 /* Every answer that is not about the offsets themselves. */
 static void go_on(struct keeper *k, enum status st)
 {
     k->last = st;
-    if (st)
+    if (st || keeper_roams(k))
         k->coordinator = -1;
     step_later(k, st ? chance_range(&k->client.random, 10, 200) * MILLISECOND
                      : client_think(&k->client));
@@ -48,7 +57,8 @@ static void ask(struct keeper *k, enum rpc_api api, int to, const ProtobufCMessa
                 void (*done)(struct ask *a))
 {
     k->ask.api = api;
-    k->ask.timeout_ms = 2000;
+    k->ask.timeout_ms =
+        keeper_roams(k) && chance_one_in(&k->client.random, 2) ? 300 : 2000;
     k->ask.done = done;
     client_ask(&k->client, to, 0, &k->ask, q, (struct bytes){0});
 }

@@ -2,6 +2,7 @@
 #include "tests/sim/mqtt_link.h"
 
 #include "broker/core/mqtt/client.h"
+#include "broker/core/shard/lease.h"
 #include "proto/base/check.h"
 #include "proto/base/mark.h"
 #include "proto/base/memory.h"
@@ -354,7 +355,7 @@ static void link_serve(struct mqtt_link *l, struct instant now)
     node_clock(l->node, now);
     if (l->is_connecting && now.mono_ms - l->began_ms >= OVERDUE_MS)
         l->hooks->overdue(l->ctx);
-    if (l->broker->leaving)
+    if (l->broker->leaving || lease_must_redirect(l->node))
         l->hooks->drained(l->ctx, l->number);
     l->is_closing |= l->broker->stopping;
     link_read(l, now);

@@ -16,7 +16,8 @@ struct mqtt_link_hooks {
     void (*closed)(void *ctx);
     /* The broker has worked on the CONNECT for so long that it may drop a will. */
     void (*overdue)(void *ctx);
-    /* The broker stops in order while it has the connection with this number. */
+    /* The broker stops in order, or redirects its clients, while it has this connection.
+     */
     void (*drained)(void *ctx, int number);
 };
 

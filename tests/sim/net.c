@@ -18,7 +18,8 @@ struct conn {
     int from, to;
     unsigned way;
     bool open;
-    moment last[2]; /* newest arrival in each direction */
+    bool is_established; /* a request has arrived */
+    moment last[2];      /* newest arrival in each direction */
     struct pace pace;
     size_t refs; /* calls, and the table */
     TAILQ_HEAD(, call) calls;
@@ -59,6 +60,7 @@ struct net {
     struct prng random;
     struct conn *conns[PARTIES][BROKERS_MAX][WAYS];
     unsigned cuts[PARTIES][PARTIES];
+    unsigned blocks[PARTIES][BROKERS_MAX][NET_BLOCKS];
     moment free[PARTIES][PARTIES]; /* when the link has carried what it was given */
     struct {
         moment longer;
@@ -139,6 +141,11 @@ static void call_done(struct call *c, enum status status)
     c->busy = false;
 }
 
+static bool conn_is_blocked(const struct net *n, const struct conn *c, enum net_block how)
+{
+    return !c->is_established && n->blocks[c->from][c->to][how] > 0;
+}
+
 static void conn_close(struct net *n, struct conn *c)
 {
     if (!c->open)
@@ -159,7 +166,8 @@ static void conn_break(struct net *n, struct conn *c, bool silently)
     conn_close(n, c);
     for (call = TAILQ_FIRST(&c->calls); call != NULL; call = next) {
         next = TAILQ_NEXT(call, link);
-        if (call->answered || chance_one_in(&n->random, 2)) {
+        if (call->answered || conn_is_blocked(n, c, NET_DROP) ||
+            chance_one_in(&n->random, 2)) {
             world_unset(n->world, &call->moving);
             if (call->held)
                 TAILQ_REMOVE(&n->held, call, held_link);
@@ -278,17 +286,30 @@ void net_print_message(const struct world *w, const ProtobufCMessage *m)
     writer_release(&text);
 }
 
+static enum status conn_establish(const struct net *n, struct conn *c)
+{
+    unsigned life;
+
+    if (conn_is_blocked(n, c, NET_REFUSE))
+        return STATUS_REFUSED;
+    if (conn_is_blocked(n, c, NET_WRONG_HOST) && c->from < BROKERS_MAX)
+        return STATUS_UNREACHABLE;
+    if (!n->o.is_up(n->o.ctx, c->to, &life))
+        return n->o.has_power(n->o.ctx, c->to) ? STATUS_REFUSED : STATUS_UNREACHABLE;
+    c->is_established = true;
+    return STATUS_OK;
+}
+
 static void arrive_at_server(struct call *c)
 {
     struct net *n = c->net;
     struct request *r = &c->request;
     ProtobufCMessage *header = NULL;
-    unsigned life;
+    const enum status st = conn_establish(n, c->conn);
 
-    if (!n->o.is_up(n->o.ctx, c->conn->to, &life)) {
+    if (st) {
         if (c->ask != NULL && !world_is_set(&c->failing)) {
-            c->status = n->o.has_power(n->o.ctx, c->conn->to) ? STATUS_REFUSED
-                                                              : STATUS_UNREACHABLE;
+            c->status = st;
             world_set(n->world, &c->failing, n->world->now + latency(n));
         }
         return;
@@ -310,7 +331,8 @@ static bool can_pass(const struct call *c)
     int from = c->answered ? c->conn->to : c->conn->from;
     int to = c->answered ? c->conn->from : c->conn->to;
 
-    return !net_is_cut(c->net, from, to) && !c->net->o.is_paused(c->net->o.ctx, to);
+    return !net_is_cut(c->net, from, to) && !c->net->o.is_paused(c->net->o.ctx, to) &&
+           !conn_is_blocked(c->net, c->conn, NET_DROP);
 }
 
 /* Who stands still hears of nothing; it is told when it goes on. */
@@ -491,6 +513,11 @@ enum net_protocol net_protocol_of(struct request *r)
     return container_of(r, struct call, request)->protocol;
 }
 
+const char *net_name_of(struct request *r)
+{
+    return container_of(r, struct call, request)->name;
+}
+
 uint64_t net_connection_of(struct request *r)
 {
     return container_of(r, struct call, request)->conn->id;
@@ -570,17 +597,19 @@ void net_answer(struct net *n, struct request *r)
     call_settle(c);
 }
 
+void net_reset(struct net *n, int from, int to, bool silently)
+{
+    for (int way = 0; way < WAYS; way++)
+        if (n->conns[from][to][way] != NULL)
+            conn_break(n, n->conns[from][to][way], silently);
+}
+
 void net_break(struct net *n, int party, bool silently)
 {
     for (int from = 0; from < PARTIES; from++)
         for (int to = 0; to < BROKERS_MAX; to++)
-            for (int way = 0; way < WAYS; way++) {
-                struct conn *c = n->conns[from][to][way];
-
-                if (c == NULL || (from != party && to != party))
-                    continue;
-                conn_break(n, c, silently);
-            }
+            if (from == party || to == party)
+                net_reset(n, from, to, silently);
 }
 
 /* Requests that a dead process had are gone with it, answered by nobody. Their memory is
@@ -641,6 +670,23 @@ void net_heal(struct net *n, int from, int to)
     CHECK(n->cuts[from][to] > 0);
     if (--n->cuts[from][to] == 0)
         net_release(n);
+}
+
+void net_block(struct net *n, int from, int to, enum net_block how)
+{
+    n->blocks[from][to][how]++;
+}
+
+void net_unblock(struct net *n, int from, int to, enum net_block how)
+{
+    CHECK(n->blocks[from][to][how] > 0);
+    if (--n->blocks[from][to][how] == 0)
+        net_release(n);
+}
+
+int net_resolve(const struct net *n, int from, int to, int brokers)
+{
+    return n->blocks[from][to][NET_WRONG_HOST] > 0 ? (to + 1) % brokers : to;
 }
 
 void net_make_odd(struct net *n, int from, enum rpc_api api, moment longer, bool lost)

@@ -10,7 +10,7 @@
  * it, or (half open) nobody does and only timeouts help.
  *
  * A call is one request and its answer. It ends exactly once for the asker: with the
- * answer, CLOSED, UNREACHABLE or TIMED_OUT. */
+ * answer, CLOSED, REFUSED, UNREACHABLE or TIMED_OUT. */
 #pragma once
 
 #include "broker/core/shard/request.h"
@@ -91,6 +91,7 @@ uint64_t net_connection_id(const struct net *n, int from, int to, unsigned way);
 /* Of a request that was delivered; NULL if it is native. */
 net_front_end *net_front_end_of(struct request *r);
 enum net_protocol net_protocol_of(struct request *r);
+const char *net_name_of(struct request *r);
 uint64_t net_connection_of(struct request *r);
 /* Its connection is closed. */
 bool net_is_abandoned(struct request *r);
@@ -109,6 +110,25 @@ void net_hang_up(struct net *n, int party);
 /* Cuts are counted: as many heals undo them. */
 void net_cut(struct net *n, int from, int to);
 void net_heal(struct net *n, int from, int to);
+
+/* What happens to an attempt to connect. */
+enum net_block {
+    NET_DROP,       /* no response; it succeeds when the block ends */
+    NET_REFUSE,     /* as at a closed port */
+    NET_WRONG_HOST, /* another broker responds; see net_resolve */
+    NET_BLOCKS
+};
+
+/* Affects new connections from `from` to the broker `to`. Established ones, and those
+ * that `to` opens, work in both directions. Blocks are counted like cuts. */
+void net_block(struct net *n, int from, int to, enum net_block how);
+void net_unblock(struct net *n, int from, int to, enum net_block how);
+/* Breaks the connections that `from` has opened to `to`. */
+void net_reset(struct net *n, int from, int to, bool silently);
+/* Which of `brokers` a client reaches under the name of `to`. A broker compares ids in
+ * its handshake, so its call to a wrong host ends with UNREACHABLE. */
+int net_resolve(const struct net *n, int from, int to, int brokers);
+
 /* Messages of one kind that a party asks, and their answers, take up to `longer` more and
  * overtake each other; or arrive, and their answers are lost. Zero and false: as ever. */
 void net_make_odd(struct net *n, int from, enum rpc_api api, moment longer, bool lost);

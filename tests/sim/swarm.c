@@ -252,6 +252,17 @@ static void swarm_draw_memory(struct swarm *s, uint64_t seed)
         s->memory_kb = chance_log(&p, 8192, 32768);
 }
 
+static void swarm_draw_reachability(struct swarm *s, uint64_t seed)
+{
+    struct prng p = world_stream(seed, "reachability", 0);
+
+    if (s->brokers == 1)
+        return;
+    s->refuse = swarm_maybe(&p, 2, 2, 8);
+    s->no_connect = swarm_maybe(&p, 3, 1, 8);
+    s->stale_name = swarm_maybe(&p, 3, 1, 8);
+}
+
 void swarm_vary(struct swarm *s, uint64_t seed)
 {
     struct prng p = world_stream(seed, "variation", 0);
@@ -278,6 +289,7 @@ void swarm_vary(struct swarm *s, uint64_t seed)
     swarm_draw_devices(s, seed);
     swarm_draw_volume(s, seed);
     swarm_draw_memory(s, seed);
+    swarm_draw_reachability(s, seed);
     if (chance_one_in(
             &p, 5)) /* a broker with an empty disk cannot know a cluster's setting */
         s->guest = s->old || s->wipe + s->rot + s->tear + s->scorch > 0
