@@ -1,7 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "tests/sim/bounds.h"
 
+#include "broker/core/quorum/quorum.h"
 #include "broker/core/settings/config.h"
+#include "broker/core/shard/lease.h"
 #include "storage/store/store.h"
 #include "tests/sim/client.h"
 
@@ -13,6 +15,9 @@ enum { REQUESTS_MAX = 16 };
 enum { WAITING_BUFFERS = 4, REST_WAIT_MS = 1000 };
 /* How often a batch is sent again while a broker stands still, to arrive all at once. */
 enum { TRIES_MAX = 16 };
+/* More than a lease and an election, also by a slow clock; more than any client's long
+ * poll. */
+enum { ISOLATED_MS = 3200, ISOLATED_WAIT_MS = 1500 };
 
 static void judge(struct oracle *o, const struct sim_broker *b, const char *what,
                   uint64_t has, uint64_t most)
@@ -116,6 +121,31 @@ static void judge_shard(struct oracle *o, const struct sim_broker *b,
     judge(o, b, "journal files", stats.journal.files, files + 2 * bytes / file_bytes);
 }
 
+/* A request may still wait for the disk or for memory, and for the broker to join. An
+ * only voter needs no other broker. */
+static void bounds_judge_isolated(struct oracle *o, const struct sim_broker *b)
+{
+    const struct node *first = b->shards[0].node;
+
+    if (b->world->now - b->contact_at < ISOLATED_MS * MILLISECOND ||
+        quorum_is_alone(first->quorum) || !lease_has_joined(first) ||
+        simdisk_pending(b->disk) + simdisk_held(b->disk) > 0 ||
+        disk_is_short(simdisk_disk(b->disk)) ||
+        memory_oldest_wait_ms(b->memory->account) != INT64_MAX)
+        return;
+    for (int64_t i = 0; i < b->swarm->shards; i++) {
+        struct request *r = door_request_older_than(
+            &b->shards[i].door, sim_broker_now(b).mono_ms - ISOLATED_WAIT_MS);
+
+        if (r != NULL)
+            oracle_violation(
+                o, "L10",
+                "broker %d is isolated, and has held a client's %s for %" PRId64 " ms",
+                b->number + 1, net_name_of(r),
+                sim_broker_now(b).mono_ms - r->arrived.mono_ms);
+    }
+}
+
 void bounds_judge(struct oracle *o, const struct sim_broker *b)
 {
     const struct swarm *s = b->swarm;
@@ -127,6 +157,7 @@ void bounds_judge(struct oracle *o, const struct sim_broker *b)
     unsigned requests = b->in_server;
 
     bounds_judge_memory(o, b);
+    bounds_judge_isolated(o, b);
     if (b->world->event_count % 16 != 0) /* the rest changes slowly */
         return;
     for (int64_t i = 0; i < s->shards; i++) {

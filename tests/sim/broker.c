@@ -113,6 +113,8 @@ static void on_answered(struct ask *a)
         payload = slice_of(copy, copy->data, a->payload.len);
         buf_unref(copy);
     }
+    if (!a->status)
+        b->contact_at = b->world->now;
     if (!b->stopping)
         node_tick(q->shard->node, sim_broker_now(b));
     c->status = a->status;
@@ -392,6 +394,8 @@ void sim_broker_deliver(struct sim_broker *b, unsigned way, struct request *r)
     struct sim_shard *s = &b->shards[way % (unsigned)b->swarm->shards];
 
     CHECK(b->life == BROKER_UP);
+    if (r->peer >= 0)
+        b->contact_at = b->world->now;
     r->arrived = sim_broker_now(b);
     door_arrive(&s->door, r, r->arrived.mono_ms);
     wake_soon(b);
@@ -541,6 +545,7 @@ void sim_broker_start(struct sim_broker *b)
         return;
     }
     b->life = BROKER_UP;
+    b->contact_at = b->world->now;
     b->rotten = false;
     b->hooks->started(b->hooks->ctx, b);
     wake_soon(b);
@@ -601,6 +606,7 @@ void sim_broker_resume(struct sim_broker *b)
     if (b->life != BROKER_PAUSED)
         return;
     b->life = BROKER_UP;
+    b->contact_at = b->world->now;
     note(b->world, b->number + 1, "resumed", 0, 0, 0);
     net_release(b->net);
     wake_soon(b);

@@ -88,6 +88,8 @@ struct sim_broker {
     unsigned orderly_stops; /* in a row */
     unsigned in_server;     /* requests that the node has, and by api */
     unsigned asked[METRIC_API_MAX];
+    moment
+        contact_at; /* its start, the end of a pause, or another broker's last message */
     moment back_in; /* of the one who leaves */
     int64_t drift_ppm;
     moment wall_offset;

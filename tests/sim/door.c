@@ -15,6 +15,8 @@ struct visit {
     struct request *request;
     struct reservation input, output;
     struct allowance *allowance;
+    int64_t admitted_ms;
+    bool has_waited_for_output;
     TAILQ_ENTRY(visit) link;
 };
 
@@ -73,6 +75,7 @@ static void visit_reserve_output(struct visit *v, size_t least, int64_t now_ms)
     if (v->request->peer >= 0) {
         reservation_charge(&v->output, v->allowance->most);
     } else if (!reservation_ask(&v->output, least, v->allowance->most, now_ms)) {
+        v->has_waited_for_output = true;
         door_mark_lane(&v->output);
         switch (net_protocol_of(v->request)) {
         /* NOLINTNEXTLINE(bugprone-branch-clone): marks are empty in a release */
@@ -133,6 +136,16 @@ unsigned door_waiting_responses(const struct door *d)
     return count;
 }
 
+struct request *door_request_older_than(const struct door *d, int64_t ms)
+{
+    const struct visit *v;
+
+    TAILQ_FOREACH (v, &d->admitted, link)
+        if (v->request->peer < 0 && !v->has_waited_for_output && v->admitted_ms < ms)
+            return v->request;
+    return NULL;
+}
+
 /* ---- requests ---- */
 
 static bool visit_is_next(const struct door *d, const struct visit *v)
@@ -172,6 +185,7 @@ static void door_try_admit(struct door *d, struct visit *v, int64_t now_ms)
         return;
     TAILQ_REMOVE(&d->queued, v, link);
     TAILQ_INSERT_HEAD(&d->admitted, v, link);
+    v->admitted_ms = now_ms;
     d->admit(d, v->request);
 }
 

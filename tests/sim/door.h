@@ -34,3 +34,6 @@ void door_turn(struct door *d, int64_t now_ms);
 void door_close(struct door *d, int64_t now_ms);
 /* Requests of the node that wait in `allow`. */
 unsigned door_waiting_responses(const struct door *d);
+/* A client's request that was admitted before `ms`, and whose response has not waited for
+ * memory; or NULL. */
+struct request *door_request_older_than(const struct door *d, int64_t ms);
