@@ -26,7 +26,7 @@ if get_option('plants')
       files('sim/plants'),
       args: [leat_sim, meson.current_build_dir() / 'unit/storage'],
       env: {'LEAT_TEST_PART': '@0@/2'.format(part)},
-      depends: [disasters, unit_tests['storage/store/flush/test_bulk.c'], store_crash],
+      depends: [disasters, failovers, unit_tests['storage/store/flush/test_bulk.c'], store_crash],
       suite: 'plants',
       timeout: 0,
     )

@@ -26,7 +26,8 @@ static bool cluster_has_power(void *ctx, int broker)
 
 static bool cluster_is_paused(void *ctx, int party)
 {
-    return false;
+    return party < BROKERS_MAX &&
+           ((struct sim_cluster *)ctx)->brokers[party].life == BROKER_PAUSED;
 }
 
 static void cluster_ignore_event(void *ctx, struct sim_broker *b)

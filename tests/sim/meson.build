@@ -1,18 +1,33 @@
 # Whole clusters on virtual time. The tests are here; `gate` is what tests/run sim runs.
+sim_deps = [broker_core_dep, simdisk_dep, report_dep, proto_dep]
+sim_cluster = static_library(
+  'sim-cluster',
+  'broker.c',
+  'broker_config.c',
+  'cluster.c',
+  'door.c',
+  'net.c',
+  'probe.c',
+  'reservations.c',
+  'seeds.c',
+  'swarm.c',
+  'world.c',
+  '../support/message_text.c',
+  dependencies: sim_deps,
+  include_directories: root,
+)
+sim_program = {'link_with': sim_cluster, 'dependencies': sim_deps, 'include_directories': root}
 leat_sim = executable(
   'leat-sim',
   'admin.c',
   'ballots.c',
   'batch.c',
   'bounds.c',
-  'broker.c',
-  'broker_config.c',
   'cases.c',
   'client.c',
   'committed_read.c',
   'consumer.c',
   'crew.c',
-  'door.c',
   'faults.c',
   'front_end.c',
   'guest.c',
@@ -34,7 +49,6 @@ leat_sim = executable(
   'member_work.c',
   'mqtt_devices.c',
   'mqtt_link.c',
-  'net.c',
   'oracle.c',
   'oracle_clients.c',
   'oracle_coordinators.c',
@@ -50,53 +64,25 @@ leat_sim = executable(
   'page.c',
   'producer.c',
   'progress.c',
-  'reservations.c',
   'rest.c',
   'rot.c',
   'run.c',
-  'swarm.c',
   'transactions.c',
   'transactor.c',
   'transactor_requests.c',
-  'world.c',
-  '../support/message_text.c',
-  dependencies: [broker_core_dep, simdisk_dep, report_dep, proto_dep],
-  include_directories: root,
+  kwargs: sim_program,
 )
-outages = executable(
-  'outages',
-  'broker.c',
-  'broker_config.c',
-  'cluster.c',
-  'door.c',
-  'net.c',
-  'outages.c',
-  'reservations.c',
-  'swarm.c',
-  'world.c',
-  '../support/message_text.c',
-  dependencies: [broker_core_dep, simdisk_dep, report_dep, proto_dep],
-  include_directories: root,
-)
+outages = executable('outages', 'outages.c', kwargs: sim_program)
+failovers = executable('leat-failovers', 'failovers.c', kwargs: sim_program)
 disasters = executable(
   'leat-disasters',
-  'broker.c',
-  'broker_config.c',
-  'cluster.c',
   'disasters/clients.c',
   'disasters/days.c',
   'disasters/ledger.c',
   'disasters/main.c',
   'disasters/operator.c',
   'disasters/volume.c',
-  'door.c',
-  'net.c',
-  'reservations.c',
-  'swarm.c',
-  'world.c',
-  '../support/message_text.c',
-  dependencies: [broker_core_dep, simdisk_dep, report_dep, proto_dep],
-  include_directories: root,
+  kwargs: sim_program,
 )
 foreach suite, seeds : sanitized ? {'sim': '1..4', 'search': '1..40'} : {'sim': '1..8', 'search': '9..300', 'extra': '301..1000'}
   test('tests/sim/disasters/days.c', disasters, args: seeds, suite: suite, timeout: suite == 'sim' ? 600 : 0)
@@ -132,8 +118,11 @@ foreach row : sanitized ? [['fresh', '200', 1]] : [['gate', '--dense', 2], ['fre
 endforeach
 
 # How long partitions cannot be written to, at most: milliseconds of virtual time.
-foreach kind, limit : {'stop': '50', 'kill': '3000', 'power': '3600'}
+foreach kind, limit : {'stop': '50', 'kill': '500', 'power': '3600'}
   foreach suite, seeds : sanitized ? {'sim': '4'} : {'sim': '1', 'search': '30'}
     test('tests/sim/outages.c', outages, args: [kind, seeds, limit], suite: suite, timeout: 300)
   endforeach
+endforeach
+foreach suite, seeds : sanitized ? {'sim': '1..8'} : {'sim': '1..20', 'search': '21..400'}
+  test('tests/sim/failovers.c', failovers, args: seeds, suite: suite, timeout: suite == 'sim' ? 600 : 0)
 endforeach

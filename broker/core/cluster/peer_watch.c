@@ -4,6 +4,7 @@
 #include "broker/core/metadata/image.h"
 #include "broker/core/settings/config.h"
 #include "proto/base/check.h"
+#include "proto/base/mark.h"
 #include "proto/base/memory.h"
 
 #include <stdlib.h>
@@ -85,7 +86,8 @@ static void peer_on_failure(struct watched_peer *p)
         p->watch->failover = (struct failover){p->call.to, now_ms + FAILOVER_MS};
     if (p->failed_ms == INT64_MAX)
         p->failed_ms = now_ms;
-    if (p->call.status == STATUS_REFUSED && p->has_answered && p->refused_ms == INT64_MIN)
+    if ((p->call.status == STATUS_REFUSED || PLANT(87)) && p->has_answered &&
+        p->refused_ms == INT64_MIN)
         p->refused_ms = now_ms;
     pause_ms = now_ms - p->failed_ms + 1;
     timer_set(n, &p->next_poll,

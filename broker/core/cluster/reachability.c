@@ -7,6 +7,7 @@
 #include "broker/core/cluster/peer_watch.h"
 #include "broker/core/metadata/id_set.h"
 #include "broker/core/settings/config.h"
+#include "proto/base/mark.h"
 #include "proto/base/memory.h"
 
 static void broker_ids_set(struct broker_ids *to, const int32_t *ids, size_t count)
@@ -37,14 +38,15 @@ void session_hear_reachability(struct controller *c, struct session *s,
         return;
     broker_ids_set(&s->unreachable, q->unreachable, q->n_unreachable);
     for (size_t i = 0; i < c->session_count; i++)
-        if (image_has(q->unreachable, q->n_unreachable, c->sessions[i].node_id))
+        if (image_has(q->unreachable, q->n_unreachable, c->sessions[i].node_id) &&
+            !PLANT(89))
             c->sessions[i].reachable_ms = c->now.mono_ms;
 }
 
 void controller_add_unreachable(const struct controller *c,
                                 const struct image_partition *p, struct elect_rules *r)
 {
-    for (size_t i = 0; i < p->replica_count; i++) {
+    for (size_t i = 0; i < p->replica_count && !PLANT(88); i++) {
         const struct session *s = controller_reporter(c, p->replicas[i]);
 
         for (size_t j = 0; s != NULL && j < s->unreachable.count; j++) {
@@ -111,7 +113,7 @@ static bool controller_was_refused(const struct controller *c, int32_t node_id)
     const int64_t refused_ms = peer_watch_refused_ms(c->o.peers, node_id);
     const struct session *s;
 
-    if (refused_ms == INT64_MIN)
+    if (refused_ms == INT64_MIN || PLANT(86))
         return false;
     s = controller_find_session(c, node_id);
     return s == NULL || !s->told || refused_ms >= s->heard_ms;

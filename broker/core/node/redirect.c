@@ -21,7 +21,7 @@ static void redirect_on_timer(struct node *n, struct timer *t)
 {
     const struct topic *topic;
 
-    if (n->stopping || !lease_must_redirect(n))
+    if (n->stopping || !lease_must_redirect(n) || PLANT(90))
         return;
     MARK("a broker redirects its clients");
     for (size_t i = 0; (topic = map_next(&n->image->by_name, &i));)

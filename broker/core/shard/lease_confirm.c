@@ -5,6 +5,7 @@
 #include "broker/core/settings/config.h"
 #include "broker/core/shard/lease.h"
 #include "proto/base/check.h"
+#include "proto/base/mark.h"
 #include "proto/base/memory.h"
 
 enum { POLLS_MAX = 31 }; /* as RAFT_VOTERS_MAX */
@@ -125,7 +126,7 @@ static void lease_enqueue_wait(struct node *n, struct errand *e)
 
 bool lease_confirm(struct node *n, struct lease_wait *w, errand_step *done)
 {
-    if (n->view.leads_until_ms == INT64_MAX)
+    if (n->view.leads_until_ms == INT64_MAX || PLANT(91))
         return true;
     w->errand = (struct errand){.run = lease_enqueue_wait, .back = done};
     errand_send(n, 0, &w->errand);
