@@ -220,6 +220,8 @@ static void ship(struct lane *l, struct shipment *s, int leader)
     topic_name(l->topic, name);
     q.acks = l->producer->careful ? -1 : 1;
     q.timeout_ms = (int32_t)chance_range(&c->random, 200, 2000);
+    if (c->town->swarm->refuse > 0 && chance_one_in(&c->random, 4))
+        q.timeout_ms *= 4; /* outlasts a lease, for L10 */
     q.topics = topics;
     q.n_topics = 1;
     t.name = name;
