@@ -492,6 +492,7 @@ void net_ask(struct net *n, int from, int to, unsigned way, struct ask *a,
     world_set(n->world, &c->deadline, n->world->now + a->timeout_ms * MILLISECOND);
     n->requests.of_brokers += from < BROKERS_MAX;
     n->requests.relayed += r->row->api == RPC_RELAY;
+    n->requests.voter_polls += from < BROKERS_MAX && r->row->api == RPC_DESCRIBE_QUORUM;
     n->requests.of_clients += from >= BROKERS_MAX;
     send(c);
 }

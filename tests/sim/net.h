@@ -142,7 +142,7 @@ bool net_is_cut(const struct net *n, int from, int to);
 
 struct net_requests {
     uint64_t of_clients, of_brokers;
-    uint64_t relayed; /* of the brokers' requests */
+    uint64_t relayed, voter_polls; /* of the brokers' requests */
 };
 
 uint64_t net_messages(const struct net *n);

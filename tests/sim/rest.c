@@ -6,6 +6,7 @@
 #include "broker/core/shard/lease.h"
 #include "broker/core/shard/metrics.h"
 #include "broker/core/shard/node_state.h"
+#include "proto/base/amount.h"
 #include "tests/sim/bounds.h"
 
 #include <inttypes.h>
@@ -61,9 +62,11 @@ static void judge_talk(const struct rest *t, struct net_requests requests)
 {
     const uint64_t relayed = requests.relayed - t->requests.relayed;
     const uint64_t of_clients = requests.of_clients - t->requests.of_clients;
-    /* A client's request may be relayed once. */
+    const uint64_t polls = requests.voter_polls - t->requests.voter_polls;
+    /* A client's request may be relayed once, and have the lease confirmed once. */
     const uint64_t asked = requests.of_brokers - t->requests.of_brokers -
-                           (relayed < of_clients ? relayed : of_clients);
+                           amount_min(relayed, of_clients) -
+                           amount_min(polls, of_clients * (uint64_t)t->swarm->brokers);
     const int64_t most = t->swarm->brokers * t->swarm->brokers * t->swarm->shards *
                          QUESTIONS_MAX * REST_SECONDS;
 
