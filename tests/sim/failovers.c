@@ -16,16 +16,16 @@
 
 enum { STEP_MS = 10 };
 
-struct failover;
+struct failover_run;
 
 struct failover_scene {
     const char *id, *name;
-    void (*run)(struct failover *f);
+    void (*run)(struct failover_run *f);
     enum net_block block;
     bool restarts;
 };
 
-struct failover {
+struct failover_run {
     const struct failover_scene *scene;
     uint64_t seed;
     struct probe *probe;
@@ -37,9 +37,10 @@ struct failover {
     moment session, balance_interval;
 };
 
-typedef bool failover_condition(const struct failover *f);
+typedef bool failover_condition(const struct failover_run *f);
 
-static void failover_expect(const struct failover *f, bool holds, const char *otherwise)
+static void failover_expect(const struct failover_run *f, bool holds,
+                            const char *otherwise)
 {
     if (holds)
         return;
@@ -50,7 +51,8 @@ static void failover_expect(const struct failover *f, bool holds, const char *ot
 }
 
 /* False if the condition does not become true within `limit`. */
-static bool failover_await(struct failover *f, failover_condition *holds, moment limit)
+static bool failover_await(struct failover_run *f, failover_condition *holds,
+                           moment limit)
 {
     const moment end = f->victim->world->now + limit;
 
@@ -59,7 +61,7 @@ static bool failover_await(struct failover *f, failover_condition *holds, moment
     return holds(f);
 }
 
-static bool victim_leads(const struct failover *f)
+static bool victim_leads(const struct failover_run *f)
 {
     for (int32_t i = 0; i < PROBE_PARTITIONS; i++)
         if (probe_partition(f->probe, i)->leader == sim_id(f->victim->number))
@@ -67,7 +69,7 @@ static bool victim_leads(const struct failover *f)
     return false;
 }
 
-static bool victim_is_replaced(const struct failover *f)
+static bool victim_is_replaced(const struct failover_run *f)
 {
     for (int32_t i = 0; i < PROBE_PARTITIONS; i++)
         if (probe_partition(f->probe, i)->leader < 0)
@@ -75,13 +77,13 @@ static bool victim_is_replaced(const struct failover *f)
     return !victim_leads(f);
 }
 
-static bool victim_is_fenced(const struct failover *f)
+static bool victim_is_fenced(const struct failover_run *f)
 {
     return image_broker(probe_image(f->probe), sim_id(f->victim->number))->state ==
            BROKER_FENCED;
 }
 
-static void failover_expect_writes(struct failover *f, moment within)
+static void failover_expect_writes(struct failover_run *f, moment within)
 {
     const moment since = f->victim->world->now;
 
@@ -92,7 +94,7 @@ static void failover_expect_writes(struct failover *f, moment within)
 }
 
 /* Grows with every election of a partition's leader, and optionally of the controller. */
-static int64_t failover_sum_epochs(const struct failover *f, bool with_quorum)
+static int64_t failover_sum_epochs(const struct failover_run *f, bool with_quorum)
 {
     const struct sim_cluster *c = &f->probe->cluster;
     int64_t sum = 0;
@@ -104,7 +106,7 @@ static int64_t failover_sum_epochs(const struct failover *f, bool with_quorum)
     return sum;
 }
 
-static void failover_kill(struct failover *f)
+static void failover_kill(struct failover_run *f)
 {
     sim_broker_kill(f->victim, SIMDISK_PROCESS, -1);
     failover_expect(f, failover_await(f, victim_is_fenced, f->session / 4),
@@ -114,7 +116,7 @@ static void failover_kill(struct failover *f)
 
 /* The quorum replaces a paused controller after quorum.fetch.timeout.ms, which is
  * shorter. */
-static void failover_pause(struct failover *f)
+static void failover_pause(struct failover_run *f)
 {
     const int64_t epochs = failover_sum_epochs(f, !f->was_controller);
 
@@ -127,7 +129,7 @@ static void failover_pause(struct failover *f)
 }
 
 /* A closed connection alone does not show that a process has ended. */
-static void failover_reset(struct failover *f)
+static void failover_reset(struct failover_run *f)
 {
     const int64_t epochs = failover_sum_epochs(f, true);
 
@@ -136,7 +138,7 @@ static void failover_reset(struct failover *f)
     failover_expect(f, failover_sum_epochs(f, true) == epochs, "there was an election");
 }
 
-static void failover_set_block(struct failover *f, bool is_blocked)
+static void failover_set_block(struct failover_run *f, bool is_blocked)
 {
     struct net *net = f->victim->net;
     const int to = f->victim->number;
@@ -152,7 +154,7 @@ static void failover_set_block(struct failover *f, bool is_blocked)
 }
 
 /* The victim's own connections work, so it sends heartbeats and stays in sync. */
-static void failover_block_inbound(struct failover *f)
+static void failover_block_inbound(struct failover_run *f)
 {
     if (f->scene->restarts)
         sim_broker_kill(f->victim, SIMDISK_PROCESS, f->session / 4);
@@ -175,7 +177,7 @@ static void failover_block_inbound(struct failover *f)
 
 static void failover_on_end_offset(struct ask *a)
 {
-    const struct failover *f = container_of(a, struct failover, query);
+    const struct failover_run *f = container_of(a, struct failover_run, query);
     Leat__ListOffsetsResponse *r;
     const Leat__ListOffsetsResult *p;
 
@@ -189,7 +191,7 @@ static void failover_on_end_offset(struct ask *a)
 
 static void failover_on_fetched(struct ask *a)
 {
-    const struct failover *f = container_of(a, struct failover, query);
+    const struct failover_run *f = container_of(a, struct failover_run, query);
     Leat__FetchResponse *r;
 
     failover_expect(f, a->status == STATUS_OK, "a fetch gets no response");
@@ -200,7 +202,7 @@ static void failover_on_fetched(struct ask *a)
 }
 
 /* Afterwards a successor has acknowledged records, and the victim still has its lease. */
-static void failover_depose(struct failover *f)
+static void failover_depose(struct failover_run *f)
 {
     while (probe_partition(f->probe, f->partition)->leader != sim_id(f->victim->number))
         f->partition++;
@@ -217,7 +219,7 @@ static void failover_depose(struct failover *f)
     f->acked_end = f->probe->writings[f->partition].acked_end;
 }
 
-static void failover_query_victim(struct failover *f, enum rpc_api api,
+static void failover_query_victim(struct failover_run *f, enum rpc_api api,
                                   const ProtobufCMessage *q, void (*done)(struct ask *a))
 {
     f->query = (struct ask){
@@ -228,7 +230,7 @@ static void failover_query_victim(struct failover *f, enum rpc_api api,
         sim_cluster_pass(&f->probe->cluster, STEP_MS * MILLISECOND);
 }
 
-static void failover_list_at_old_leader(struct failover *f)
+static void failover_list_at_old_leader(struct failover_run *f)
 {
     Leat__ListOffsetsRequest q = LEAT__LIST_OFFSETS_REQUEST__INIT;
     Leat__ListOffsetsTopic t = LEAT__LIST_OFFSETS_TOPIC__INIT, *topics[] = {&t};
@@ -245,7 +247,7 @@ static void failover_list_at_old_leader(struct failover *f)
 }
 
 /* Without a leader epoch, which would reveal the change. */
-static void failover_fetch_at_old_leader(struct failover *f)
+static void failover_fetch_at_old_leader(struct failover_run *f)
 {
     Leat__FetchRequest q = LEAT__FETCH_REQUEST__INIT;
     Leat__FetchTopic t = LEAT__FETCH_TOPIC__INIT, *topics[] = {&t};
@@ -283,10 +285,10 @@ static void failover_run_seed(uint64_t seed, const struct seed_options *o)
                           .think_us = 100000,
                           .patience = 1,
                           .zero = o->has_broker_zero};
-    struct failover f = {.scene =
-                             &scenes[(seed - 1) / 2 % (sizeof scenes / sizeof *scenes)],
-                         .seed = seed,
-                         .was_controller = seed % 2 == 0};
+    struct failover_run f = {
+        .scene = &scenes[(seed - 1) / 2 % (sizeof scenes / sizeof *scenes)],
+        .seed = seed,
+        .was_controller = seed % 2 == 0};
     struct sim_cluster *c;
     struct endpoint at;
     int64_t victim;
