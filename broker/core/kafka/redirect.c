@@ -16,10 +16,20 @@
         found_;                                                         \
     })
 
+/* They may have been created since. Any other metadata may let a consumer read. */
+static bool redirect_lacks_all_topics(const struct kafka_metadata_response *a)
+{
+    for (size_t i = 0; i < a->n_topics; i++)
+        if (!status_is_retriable((enum status)a->topics[i].error))
+            return false;
+    return a->n_topics > 0;
+}
+
 /* Coordinators' errors are sent: clients follow them with FindCoordinator. */
 static bool redirect_replaces_answer(const struct kafka_call *c, const void *answer)
 {
     switch (c->api->key) {
+    case KAFKA_METADATA: return redirect_lacks_all_topics(answer);
     case KAFKA_PRODUCE: return HAS_PARTITION_ERROR(produce, answer);
     case KAFKA_FETCH: return HAS_PARTITION_ERROR(fetch, answer);
     case KAFKA_LIST_OFFSETS: return HAS_PARTITION_ERROR(list_offsets, answer);

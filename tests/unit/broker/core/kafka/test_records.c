@@ -603,6 +603,21 @@ START_TEST(an_isolated_broker_sends_clients_away_once_it_has_nothing_to_deliver)
 }
 END_TEST
 
+START_TEST(an_isolated_broker_does_not_call_a_topic_unknown)
+{
+    struct kafka_metadata_request *q = KAFKA_ASK(k, metadata_request, 1);
+
+    q->topics = KAFKA_ASK(k, metadata_request_topic, 2);
+    q->topics[0].name = "new";
+    q->topics[1].name = "t";
+    q->n_topics = (size_t)_i;
+    q->allow_auto_topic_creation = false;
+    lose_controller(2001);
+    kafka_client_ask(k, KAFKA_METADATA, 9, q);
+    ck_assert_int_eq(was_sent_away(), _i == 1);
+}
+END_TEST
+
 START_TEST(with_stalled_metadata_only_a_failed_fetch_closes_the_connection)
 {
     scene_end();
@@ -637,6 +652,7 @@ END_TEST
 void add_tests(TCase *tc)
 {
     tcase_add_checked_fixture(tc, begin, scene_end);
+    tcase_add_loop_test(tc, an_isolated_broker_does_not_call_a_topic_unknown, 0, 3);
     tcase_add_loop_test(
         tc, an_isolated_broker_sends_clients_away_once_it_has_nothing_to_deliver, 0, 2);
     tcase_add_loop_test(
