@@ -62,6 +62,7 @@ struct inner {
     struct redirect {
         struct timer timer;
         int64_t from_ms; /* for which the timer was set */
+        int64_t applied; /* metadata, when fenced brokers were last looked for */
         bool has_suspended_groups;
     } redirect;
 

@@ -10,7 +10,7 @@
  *
  * The broker cannot tell its own isolation from the loss of the quorum. So it still
  * serves metadata, committed records and diagnostics, also through brokers that answer
- * within REDIRECT_CALL_MS. */
+ * within REDIRECT_CALL_MS. The other brokers stop waiting for it once it is fenced. */
 #include "broker/core/node/inner.h"
 #include "broker/core/shard/lease.h"
 #include "proto/base/mark.h"
@@ -40,6 +40,9 @@ void node_redirect_turn(struct node *n)
 {
     struct redirect *r = &inner(n)->redirect;
 
+    if (r->applied != n->image->applied)
+        node_abandon_client_calls(n, INT64_MIN);
+    r->applied = n->image->applied;
     if (n->stopping || r->from_ms == n->view.redirect_ms)
         return;
     r->from_ms = n->view.redirect_ms;

@@ -4,6 +4,7 @@
  * or elsewhere, and whoever asks it need not care. */
 #include "broker/core/shard/node_state.h"
 
+#include "broker/core/metadata/image.h"
 #include "proto/base/check.h"
 #include "proto/base/memory.h"
 
@@ -118,6 +119,7 @@ struct client_call {
     struct peer_call copy;
     struct peer_call *original; /* NULL: abandoned, and not in the list */
     int64_t sent_ms;
+    bool ends_at_fencing; /* senders of a RELAY watch the leaders themselves */
     LIST_ENTRY(client_call) link;
 };
 
@@ -148,18 +150,24 @@ void node_call_for_client(struct node *n, struct peer_call *call)
     struct client_call *c = must_alloc(sizeof *c);
 
     *c = (struct client_call){.copy = *call, .original = call, .sent_ms = n->now.mono_ms};
+    c->ends_at_fencing = call->api != RPC_RELAY && image_is_active(n->image, call->to);
     c->copy.done = client_call_on_answer;
     LIST_INSERT_HEAD(&n->client_calls, c, link);
     node_call(n, &c->copy);
 }
 
+/* Calls to a broker that was fenced since end whatever their age. */
 void node_abandon_client_calls(struct node *n, int64_t sent_ms)
 {
     const struct peer_call failure = {.status = STATUS_TIMED_OUT, .message = ""};
 
     for (struct client_call *c = LIST_FIRST(&n->client_calls), *next; c; c = next) {
+        const struct image_broker *b = image_broker(n->image, c->copy.to);
+        const bool was_fenced =
+            c->ends_at_fencing && b != NULL && b->state == BROKER_FENCED;
+
         next = LIST_NEXT(c, link);
-        if (c->sent_ms <= sent_ms && c->copy.to != n->o.node_id)
+        if ((c->sent_ms <= sent_ms || was_fenced) && c->copy.to != n->o.node_id)
             client_call_finish(c, &failure);
     }
 }

@@ -144,7 +144,7 @@ static void delivery_send(struct delivery_attempt *attempt,
                                  .timeout_ms = MARKERS_TIMEOUT_MS,
                                  .done = delivery_on_answer};
     attempt->calls++;
-    node_call(n, &d->call);
+    node_call_for_client(n, &d->call);
 }
 
 static int delivery_compare_rows(const void *left, const void *right)

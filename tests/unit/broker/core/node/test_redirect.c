@@ -115,6 +115,30 @@ START_TEST(every_wait_outlasts_an_election_and_ends_within_three_seconds)
 }
 END_TEST
 
+static void note_call_ended(struct peer_call *c)
+{
+    c->done = NULL;
+}
+
+START_TEST(another_broker_waits_only_until_it_is_fenced)
+{
+    const Leat__MetadataRequest q = LEAT__METADATA_REQUEST__INIT;
+    struct peer_call c = {.to = 3,
+                          .api = RPC_METADATA,
+                          .header = &q.base,
+                          .timeout_ms = 30000,
+                          .done = note_call_ended};
+
+    cut_off();
+    node_call_for_client(node_of(2), &c);
+    ask_create(fleet_wire(f, 1), "u", 1);
+    said_after(1500);
+    ck_assert(c.done != NULL);
+    said_after(700);
+    ck_assert(c.done == NULL && c.status == STATUS_TIMED_OUT);
+}
+END_TEST
+
 /* Its heartbeats still arrive, so it keeps its leader epochs. */
 static enum status lose_controller_answers(int32_t caller, int32_t callee,
                                            ProtobufCMessage *m)
@@ -272,6 +296,37 @@ START_TEST(a_heartbeat_confirms_a_broker_that_lacks_only_other_metadata)
 }
 END_TEST
 
+START_TEST(the_end_of_a_transaction_and_a_barrier_are_confirmed_too)
+{
+    Leat__TransactionBarrierRequest barrier = LEAT__TRANSACTION_BARRIER_REQUEST__INIT;
+    Leat__TransactionEndRequest q = LEAT__TRANSACTION_END_REQUEST__INIT;
+    Leat__TransactionProducer producer = LEAT__TRANSACTION_PRODUCER__INIT;
+
+    barrier.partition = internal_partition_after_split(group);
+    producer.transactional_id = group;
+    q.producer = &producer;
+    cut_off();
+    fake_wire_ask(w, 1, _i ? RPC_TRANSACTION_END : RPC_TRANSACTION_BARRIER,
+                  _i ? &q.base : &barrier.base, (struct bytes){0});
+    ck_assert_str_eq(said_after(1000), "");
+    ASSERT_CONTAINS(said_after(900), "NOT_COORDINATOR");
+}
+END_TEST
+
+static void run_briefly(void)
+{
+    said_after(5);
+}
+
+START_TEST(a_confirmation_without_memory_is_refused)
+{
+    const Leat__ListOffsetsRequest q = LEAT__LIST_OFFSETS_REQUEST__INIT;
+
+    call_with_least_memory((struct call){.api = RPC_LIST_OFFSETS, .header = &q}, w,
+                           run_briefly);
+}
+END_TEST
+
 START_TEST(a_stop_ends_the_wait_for_a_confirmation)
 {
     cut_off();
@@ -293,9 +348,13 @@ void add_tests(TCase *tc)
     tcase_add_loop_test(tc, a_missed_hand_over_stops_renewals_but_does_not_end_the_lease,
                         0, 2);
     tcase_add_test(tc, only_a_lost_leadership_moves_its_offset);
+    tcase_add_test(tc, another_broker_waits_only_until_it_is_fenced);
     tcase_add_test(tc, after_a_snapshot_every_broker_may_have_lost_a_leadership);
     tcase_add_loop_test(tc, a_lease_alone_allows_no_answer_that_moves_a_reader, 0, 3);
     tcase_add_loop_test(tc, a_heartbeat_confirms_a_broker_that_lacks_only_other_metadata,
                         0, 2);
+    tcase_add_loop_test(tc, the_end_of_a_transaction_and_a_barrier_are_confirmed_too, 0,
+                        2);
+    tcase_add_test(tc, a_confirmation_without_memory_is_refused);
     tcase_add_loop_test(tc, a_stop_ends_the_wait_for_a_confirmation, 0, 2);
 }

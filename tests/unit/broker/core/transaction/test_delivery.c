@@ -211,6 +211,19 @@ START_TEST(a_coordinator_with_older_metadata_confirms_nothing)
 }
 END_TEST
 
+START_TEST(a_leader_that_may_append_no_marker_confirms_its_lease)
+{
+    scene_send(&producer, "t");
+    if (_i)
+        fake_media_mood(fake_wire_media(fleet_wire(scene, 2)))->transactions =
+            STATUS_AGAIN;
+    fleet_calls(scene, RPC_DESCRIBE_QUORUM);
+    scene_finish(&producer, true);
+    EXPECT(scene_describe(&producer), "state='committed'");
+    ck_assert_int_eq(fleet_calls(scene, RPC_DESCRIBE_QUORUM), _i);
+}
+END_TEST
+
 START_TEST(a_follower_waits_for_its_format)
 {
     struct fake_media_mood *mood = fake_media_mood(fake_wire_media(fleet_wire(scene, 4)));
@@ -388,6 +401,7 @@ void add_tests(TCase *tc)
     tcase_add_test(tc, a_late_marker_does_not_end_the_next_transaction);
     tcase_add_test(tc, a_confirmation_is_void_after_the_marker);
     tcase_add_test(tc, a_coordinator_with_older_metadata_confirms_nothing);
+    tcase_add_loop_test(tc, a_leader_that_may_append_no_marker_confirms_its_lease, 0, 2);
     tcase_add_test(tc, a_follower_waits_for_its_format);
     tcase_add_test(tc, replicas_agree_after_an_unclean_election_lost_a_marker);
     tcase_add_test(tc, a_transaction_stays_open_while_it_has_no_coordinator);
