@@ -6,6 +6,7 @@
 #include "broker/core/kafka/fetch_sessions.h"
 #include "broker/core/kafka/leaders.h"
 #include "broker/core/metadata/image.h"
+#include "broker/core/records/records.h"
 #include "broker/core/shard/node_state.h"
 #include "proto/base/check.h"
 #include "proto/rpc/optional_id.h"
@@ -237,4 +238,10 @@ KAFKA_HANDLER(fetch)
     for (; q->n_topics < in->n_topics; q->n_topics++)
         ask_topic(c, &in->topics[q->n_topics], q->topics[q->n_topics]);
     kafka_ask(c, RPC_FETCH, &q->base, on_fetched);
+}
+
+void kafka_fetch_end_wait(struct kafka_call *c)
+{
+    if (!STAILQ_EMPTY(&c->asks))
+        fetch_end_wait(&STAILQ_FIRST(&c->asks)->request);
 }

@@ -63,6 +63,9 @@ void kafka_request(struct node *n, struct kafka_call *c, struct instant now);
 /* Run what came home, then perhaps end. The call may be gone after this. */
 void kafka_go_on(struct kafka_call *c);
 
+/* A Fetch call waits for records no longer. It never ends inside this call. */
+void kafka_fetch_end_wait(struct kafka_call *c);
+
 /* Let go of what the asks hold; after the answer was sent. */
 void kafka_release(struct kafka_call *c);
 

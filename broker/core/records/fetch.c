@@ -360,6 +360,14 @@ static void on_deadline(struct node *n, struct timer *t)
     fetch_wake(f);
 }
 
+void fetch_end_wait(struct request *r)
+{
+    struct fetch *f = r->work;
+
+    if (f != NULL)
+        on_deadline(f->node, &f->deadline);
+}
+
 void fetches_run(struct node *n)
 {
     struct fetch *f;
@@ -387,6 +395,7 @@ struct fetch *fetch_new(struct node *n, struct request *r, uint32_t bytes_max)
 
     if (f == NULL)
         return NULL;
+    r->work = f;
     f->request = r;
     f->node = n;
     f->bytes_max = bytes_max < most ? bytes_max : (size_t)most;

@@ -21,6 +21,8 @@ bool records_are_ready(const struct node *n);
 void records_stop(struct node *n);
 /* Those that wait for room in the journal. */
 void produces_refuse_waiting(struct node *n, enum status why);
+/* As if the max_wait_ms of this FETCH had passed. */
+void fetch_end_wait(struct request *r);
 /* Had a producer to wait for room in the journal since the last call? */
 bool records_were_crowded(struct node *n);
 

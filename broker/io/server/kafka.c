@@ -224,6 +224,18 @@ static int kafka_company(const struct call *call)
     return key == KAFKA_PRODUCE || key == KAFKA_OFFSET_COMMIT ? key + 1 : COMPANY_NONE;
 }
 
+/* If FindCoordinator takes longer than its retry.backoff.ms, librdkafka fails its own
+ * retry of a commit, discards the new coordinator, and asks again behind the next fetch.
+ */
+static void kafka_on_blocked(struct call *first)
+{
+    if (kafka_of(first)->api->key != KAFKA_FETCH)
+        return;
+    for (struct call *call = first; call != NULL; call = STAILQ_NEXT(call, turn))
+        if (kafka_of(call)->api->key == KAFKA_FIND_COORDINATOR)
+            kafka_fetch_end_wait(kafka_of(first));
+}
+
 /* `bytes`: without the length in front. False: the connection ends, or the request's key
  * has not arrived. Produce gets an error instead, or its client would repeat it. */
 static bool kafka_admits_size(struct connection *c, struct input in, size_t bytes)
@@ -370,5 +382,6 @@ const struct protocol kafka_protocol = {
     .release = kafka_forget,
     .ask = kafka_hand_over,
     .company = kafka_company,
+    .on_blocked = kafka_on_blocked,
     .calls_max = CALLS_MAX,
 };

@@ -65,6 +65,8 @@ struct protocol {
      * they come. */
     void (*ask)(struct connection *c, struct call *call);
     int (*company)(const struct call *call);
+    /* Others wait behind `first`, which is under way. May be NULL. */
+    void (*on_blocked)(struct call *first);
 
     /* So many requests of a connection are taken at most; 0: no limit but memory. */
     size_t calls_max;

@@ -15,6 +15,13 @@ bool turns_are_held(const struct turns *t)
     return t->next != NULL || (t->under_way > 0 && t->company == COMPANY_NONE);
 }
 
+static void turns_report_blocked(struct connection *c)
+{
+    if (c->turns.next != NULL && c->turns.under_way > 0 &&
+        c->protocol->on_blocked != NULL)
+        c->protocol->on_blocked(STAILQ_FIRST(&c->turns.calls));
+}
+
 /* Some may be done inside: then the next one follows at once. */
 static void ask_due(struct connection *c)
 {
@@ -36,6 +43,7 @@ static void ask_due(struct connection *c)
         quotas_work_ends(c, began_ns);
     }
     t->running = false;
+    turns_report_blocked(c);
 }
 
 void turns_add(struct connection *c, struct call *call)
@@ -43,8 +51,10 @@ void turns_add(struct connection *c, struct call *call)
     struct turns *t = &c->turns;
 
     STAILQ_INSERT_TAIL(&t->calls, call, turn);
-    if (t->next != NULL)
+    if (t->next != NULL) {
+        turns_report_blocked(c);
         return;
+    }
     t->next = call;
     ask_due(c);
 }

@@ -2,6 +2,8 @@
 # SPDX-License-Identifier: Apache-2.0
 """Brokers without a controller send clients elsewhere, and still serve what they have."""
 import json
+import socket
+import struct
 import subprocess
 import unittest
 import urllib.error
@@ -46,6 +48,18 @@ class Redirect(ClusterTest):
         self.assertEqual(set(self.kcat("-C", "-e").splitlines()), {"waits", "needs an id"})
         body = json.dumps({"value": "x"}).encode()
         self.assertEqual(http(self.node, "/v1/topics/t/records", body)[0], 503)
+
+    def test_find_coordinator_does_not_wait_behind_an_idle_fetch(self):
+        fetch = struct.pack(">hhih iiiib ih1s iiqi", 1, 4, 1, -1, -1, 600000, 1, 1000, 0,
+                            1, 1, b"t", 1, int(self.partition), 0, 1000)
+        find = struct.pack(">hhih h1s", 10, 0, 2, -1, 1, b"g")
+        with socket.create_connection(tuple(self.node.public.split(":")), 60) as s, \
+                s.makefile("rb") as answers:
+            s.sendall(b"".join(struct.pack(">i", len(one)) + one for one in (fetch, find)))
+            for expected in (1, 2):
+                size, correlation = struct.unpack(">ii", answers.read(8))
+                self.assertEqual(correlation, expected)
+                answers.read(size - 4)
 
     def test_records_and_diagnostics_are_served_without_a_quorum(self):
         self.kcat("-P", text="kept\n")

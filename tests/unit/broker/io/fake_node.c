@@ -185,6 +185,11 @@ void fetch_session_put(struct node *n, struct fetch_session *s)
     CHECK(s == NULL);
 }
 
+/* Its fetches do not wait. */
+void kafka_fetch_end_wait(struct kafka_call *c)
+{
+}
+
 void kafka_release(struct kafka_call *c)
 {
     struct kafka_ask *a;

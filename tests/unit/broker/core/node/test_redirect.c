@@ -115,6 +115,28 @@ START_TEST(every_wait_outlasts_an_election_and_ends_within_three_seconds)
 }
 END_TEST
 
+START_TEST(the_wait_of_a_fetch_can_be_ended_early)
+{
+    Leat__FetchRequest q = LEAT__FETCH_REQUEST__INIT;
+    Leat__FetchTopic t = LEAT__FETCH_TOPIC__INIT, *topics[] = {&t};
+    Leat__FetchPartition p = LEAT__FETCH_PARTITION__INIT, *rows[] = {&p};
+    struct call c = {.api = RPC_FETCH, .header = &q};
+
+    q.topics = topics;
+    q.n_topics = t.n_partitions = q.min_bytes = q.max_bytes = 1;
+    q.max_wait_ms = 30000;
+    t.name = "t";
+    t.partitions = rows;
+    p.offset = 2;
+    call_send(&c, w);
+    said_after(5);
+    ck_assert(!c.is_finished);
+    fetch_end_wait(&c.request);
+    said_after(5);
+    call_release(&c);
+}
+END_TEST
+
 static void note_call_ended(struct peer_call *c)
 {
     c->done = NULL;
@@ -349,6 +371,7 @@ void add_tests(TCase *tc)
                         0, 2);
     tcase_add_test(tc, only_a_lost_leadership_moves_its_offset);
     tcase_add_test(tc, another_broker_waits_only_until_it_is_fenced);
+    tcase_add_test(tc, the_wait_of_a_fetch_can_be_ended_early);
     tcase_add_test(tc, after_a_snapshot_every_broker_may_have_lost_a_leadership);
     tcase_add_loop_test(tc, a_lease_alone_allows_no_answer_that_moves_a_reader, 0, 3);
     tcase_add_loop_test(tc, a_heartbeat_confirms_a_broker_that_lacks_only_other_metadata,
