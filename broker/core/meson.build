@@ -267,6 +267,7 @@ broker_core_sources = files(
   'records/registration.c',
   'records/replica_ack.c',
   'records/replica_fetch.c',
+  'records/replica_start.c',
   'records/send_throttle.c',
   'records/skipped_tail.c',
   'records/strangers.c',

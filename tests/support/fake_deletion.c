@@ -36,6 +36,11 @@ struct horizon log_horizon(const struct log *log)
     return log->horizon;
 }
 
+void log_limit_expiry(struct log *log, int64_t offset)
+{
+    log->expiry_limit = offset;
+}
+
 struct retention_limits log_expired_by(const struct log *log)
 {
     return (struct retention_limits){-1, -1};

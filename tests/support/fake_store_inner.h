@@ -22,7 +22,7 @@ struct log {
     struct stored_batch *batches;
     size_t count, capacity;
     int64_t start, committed, durable, end, append_ms;
-    int64_t sparse_end, buried_end, clean_end;
+    int64_t sparse_end, buried_end, clean_end, expiry_limit;
     struct horizon horizon;
     int64_t gap_from, gap_next; /* equal: there is none */
     bool passes_gaps;

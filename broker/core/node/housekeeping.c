@@ -7,6 +7,7 @@
 #include "broker/core/group/lag_monitor.h"
 #include "broker/core/group/state/unrest.h"
 #include "broker/core/records/leader.h"
+#include "broker/core/records/replica_start.h"
 #include "broker/core/node/inner.h"
 #include "broker/core/node/security_checks.h"
 #include "broker/core/settings/config.h"
@@ -116,9 +117,7 @@ static void look_at_topic(struct node *n, const struct topic *topic,
 
         if (p == NULL)
             continue;
-        node_trim(ip);
-        if (p->role == ROLE_LEADER)
-            partition_finish_trim(p);
+        replica_start_advance(n, p);
         if (p->log != NULL)
             node_report_replica_problems(n, topic, p);
         if (p->role == ROLE_LEADER)

@@ -149,8 +149,6 @@ struct log_config node_log_config(const struct node *n, const struct topic *topi
 /* The log was opened, or the metadata says anew where it begins: records before that were
  * given up, and are there again if a checkpoint was lost. */
 void node_note_start(const struct image_partition *ip);
-/* They go as soon as they are known to be committed. */
-void node_trim(const struct image_partition *ip);
 void node_stop_partitions(struct node *n);
 void node_close_partitions(struct node *n);
 void node_tell_groups(struct node *n); /* what changed, once per batch of records */

@@ -6,6 +6,7 @@
 #include "broker/core/metadata/image_deletion.h"
 #include "broker/core/metadata/elect.h"
 #include "broker/core/records/partition_invariant.h"
+#include "broker/core/records/replica_start.h"
 #include "broker/core/settings/config.h"
 #include "broker/core/settings/levels.h"
 #include "broker/core/node/inner.h"
@@ -147,10 +148,9 @@ static void drop_partition(struct node *n, struct topic *topic, int32_t number,
     bool is_machine = p->machine != NULL;
     /* A replica that was out of sync may have the last copy of what the leader has lost,
      * and one that has not accepted a deletion has the last copy of that. */
-    const bool is_kept =
-        reason != DELETION_TOPIC_DELETED &&
-        (log == NULL || p->damaged_ms > 0 || p->is_left_behind ||
-         p->refused_start > log_start(log) || p->undecided_start > log_start(log));
+    const bool is_kept = reason != DELETION_TOPIC_DELETED &&
+                         (log == NULL || p->damaged_ms > 0 || p->is_left_behind ||
+                          p->peer_start > log_start(log));
 
     CHECK_INVARIANT(partition_invariant, p);
     CHECK(reason != DELETION_REPLICA_MOVED ||
@@ -237,7 +237,7 @@ static void node_follow_replica(struct node *n, struct topic *topic, int32_t num
                              !image_has(ip->adding, ip->adding_count, n->o.node_id)));
         partition_update(ip->local, &news, n->now);
         node_note_leader(n, ip);
-        node_trim(ip);
+        replica_start_advance(n, ip->local);
         node_see_damage(n, topic, number);
     } else if (ip->local != NULL && news.known) {
         drop_partition(n, topic, number, DELETION_REPLICA_MOVED);
@@ -285,30 +285,7 @@ static void configure(struct node *n, struct topic *topic)
 
 void node_note_start(const struct image_partition *ip)
 {
-    struct partition *p = ip->local;
-
-    if (p != NULL && p->log != NULL && p->machine == NULL &&
-        partition_trimmed_end(p, ip) > log_start(p->log))
-        p->start_due = partition_trimmed_end(p, ip);
-}
-
-void node_trim(const struct image_partition *ip)
-{
-    struct partition *p = ip->local;
-    int64_t upto;
-
-    if (p == NULL || p->log == NULL || p->start_due == 0)
-        return;
-    if (p->start_due > ip->start) /* it was forgotten again: see image_apply.c */
-        p->start_due = ip->start;
-    upto = p->start_due < p->high_watermark ? p->start_due : p->high_watermark;
-    CHECK_INVARIANT(partition_invariant, p);
-    log_report_deletion(p->log, DELETION_TRIM, log_start(p->log), upto);
-    if (upto > log_start(p->log))
-        log_trim(p->log, upto);
-    if (log_start(p->log) >= p->start_due)
-        p->start_due = 0;
-    DEBUG_INVARIANT(partition_invariant, p);
+    replica_start_schedule_trim(ip->local, ip, INT64_MAX);
 }
 
 /* A setting may have changed how many must be in sync. */
@@ -376,10 +353,7 @@ void node_watch_image(void *ctx, enum image_change change, struct topic *topic,
         configure(n, topic);
         follow_topic(n, topic);
         break;
-    case IMAGE_TRIM:
-        node_note_start(&topic->partitions[partition]);
-        node_trim(&topic->partitions[partition]);
-        break;
+    case IMAGE_TRIM: node_note_start(&topic->partitions[partition]); break;
     case IMAGE_SETTINGS: node_follow_settings(n); break;
     case IMAGE_TOPIC_REMOVED:
         remove_topic(n, topic);

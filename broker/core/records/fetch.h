@@ -36,6 +36,7 @@ struct fetch_part {
     int32_t leader_epoch; /* that the asker knows; 0: unknown */
     int32_t last_epoch;   /* of the record before `offset`; 0 (a replica: -1): unknown */
     int64_t durable;      /* a replica: what it has on disk */
+    int64_t own_start;    /* a replica: its log start */
     struct horizon own_horizon; /* a replica */
     bool counted;               /* a replica: its leader has taken note of it */
     bool is_unsettled;          /* `status` is no reason to answer before the deadline */

@@ -7,6 +7,7 @@
 #include "broker/core/metadata/image.h"
 #include "broker/core/records/leader.h"
 #include "broker/core/shard/lease.h"
+#include "broker/core/records/replica_start.h"
 #include "proto/base/check.h"
 #include "proto/base/mark.h"
 #include "proto/rpc/optional_id.h"
@@ -85,10 +86,12 @@ static void take_note(struct node *n, const struct fetch *f, struct fetch_part *
     if (part->counted)
         return;
     part->counted = true;
-    if (leader_on_fetch(p->leader, &what, n->now))
-        partition_evidence(p);
-    else
+    if (!leader_on_fetch(p->leader, &what, n->now)) {
         part->status = STATUS_NOT_LEADER; /* it is none of our replicas */
+        return;
+    }
+    partition_evidence(p);
+    replica_start_note_peer(p, part->own_start, (struct retention_limits){-1, -1});
 }
 
 /* All its records are older than our first one. If that is the first of all, they are to

@@ -5,6 +5,7 @@
 #include "broker/core/records/leader.h"
 #include "broker/core/records/partition_invariant.h"
 #include "broker/core/records/record_time.h"
+#include "broker/core/records/replica_start.h"
 #include "proto/base/check.h"
 #include "proto/base/mark.h"
 #include "proto/base/memory.h"
@@ -163,29 +164,6 @@ int64_t partition_committed(const struct partition *p)
     return log_committed(p->log) > least ? log_committed(p->log) : least;
 }
 
-/* Records behind the log's present end, or of a later leader epoch than the trim, are
- * new, whatever their offsets. */
-int64_t partition_trimmed_end(const struct partition *p,
-                              const struct image_partition *record)
-{
-    int64_t end;
-    int32_t epoch;
-
-    log_end_for_epoch(p->log, record->start_epoch, &epoch, &end);
-    if (PLANT(35))
-        end = log_end(p->log);
-    return end < record->start ? end : record->start;
-}
-
-static void partition_schedule_trim(struct partition *p,
-                                    const struct image_partition *record)
-{
-    const int64_t end = partition_trimmed_end(p, record);
-
-    if (end > log_start(p->log))
-        p->start_due = end;
-}
-
 void partition_conflicts(struct partition *p)
 {
     CHECK(p->role == ROLE_FOLLOWER && p->leader_epoch > 0);
@@ -241,7 +219,7 @@ static void begin_to_lead(struct partition *p, const struct partition_news *news
     if (p->machine != NULL)
         return;
     /* A follower may have copied trimmed records, such as the beginning of a batch. */
-    partition_schedule_trim(p, news->record);
+    replica_start_schedule_trim(p, news->record, INT64_MAX);
     /* After a restart, readers and retention need not wait for the followers. */
     partition_raise(p, log_committed(p->log));
 }
@@ -287,6 +265,8 @@ void partition_update(struct partition *p, const struct partition_news *news,
     bool awakened = p->role == ROLE_NONE && p->log != NULL;
 
     p->min_in_sync = news->min_in_sync;
+    if (p->start_due > r->start) /* an unclean election cancels a trim */
+        p->start_due = r->start;
     if (new_epoch || r->partition_epoch >= p->partition_epoch) {
         p->leader_id = r->leader;
         p->leader_epoch = r->leader_epoch;
@@ -354,6 +334,8 @@ void partition_raise(struct partition *p, int64_t high_watermark)
     log_mark_committed(p->log, high_watermark);
     if (p->machine != NULL)
         machine_commit(p->machine, high_watermark);
+    else if (!PLANT(82))
+        replica_start_apply_trim(p);
     answer_waiters(&p->waiting[ACK_ALL], high_watermark, STATUS_OK);
     tell_watchers(p, false);
     DEBUG_INVARIANT(partition_invariant, p);
@@ -444,6 +426,8 @@ void partition_truncate(struct partition *p, int64_t offset)
         p->told_watermark = offset;
     if (p->start_due > offset) /* what comes now is new */
         p->start_due = offset;
+    if (p->peer_start > offset)
+        p->peer_start = offset;
     log_hold(p->log, p->high_watermark);
     log_truncate(p->log, offset);
     if (p->machine != NULL)
@@ -459,26 +443,8 @@ static void take_log(struct partition *p, struct log *log, int64_t offset)
     log_hold(log, offset);
     log_set_horizon(log, (struct horizon){0});
     p->high_watermark = p->told_watermark = offset;
-    p->start_due = 0;
+    p->start_due = p->peer_start = 0;
     DEBUG_INVARIANT(partition_invariant, p);
-}
-
-void partition_finish_trim(struct partition *p)
-{
-    const int64_t start = log_start(p->log), upto = p->undecided_start;
-    enum trim_verdict verdict;
-
-    CHECK(p->role == ROLE_LEADER);
-    if (upto <= start || upto > p->high_watermark)
-        return;
-    verdict = log_verify_trim(p->log, upto, p->undecided_limits);
-    if (verdict == TRIM_REFUSED) {
-        p->refused_start = upto;
-        p->undecided_start = 0;
-    } else if (verdict == TRIM_ALLOWED) {
-        log_report_deletion(p->log, DELETION_LEADER_START, start, upto);
-        log_trim(p->log, upto);
-    }
 }
 
 void partition_reset(struct partition *p, struct store *store, int64_t offset,

@@ -101,14 +101,12 @@ struct partition {
     enum status fault;
     int64_t retry_ms;  /* without a log: when it is tried again */
     int64_t start_due; /* records before it were given up and must go; 0: none */
-    /* A leader's log start that this replica has refused, even if it leads now; 0: none.
-     */
-    int64_t refused_start, refused_ms;
-    /* A leader's log start that could not be verified yet, and its log_expired_by. */
-    int64_t undecided_start;
-    struct retention_limits undecided_limits;
-    bool has_problems;  /* node/replica_problems.c */
-    int64_t fault_ms;   /* without a log: since when */
+    /* Another replica's log start, at most `high_watermark` (replica_start.h). */
+    int64_t peer_start, verify_retry_ms;
+    struct retention_limits peer_limits;
+    int64_t refused_start, refused_ms; /* a `peer_start` that was refused; 0: none */
+    bool has_problems;                 /* node/replica_problems.c */
+    int64_t fault_ms;                  /* without a log: since when */
     int64_t damaged_ms; /* since then the log lacks records; 0: it does not */
     struct healing healing;
     bool is_left_behind; /* last known to be neither in sync nor being added, or not known
@@ -207,14 +205,6 @@ int32_t partition_epoch_before(const struct partition *p, int64_t offset);
 /* The records before this offset are known to be committed, those that were deleted or
  * replaced by a snapshot included. */
 int64_t partition_committed(const struct partition *p);
-
-/* Once a second on a leader: completes the deletion that it was verifying as a follower.
- */
-void partition_finish_trim(struct partition *p);
-
-/* The records of the log before this offset were given up by a trim in the metadata. */
-int64_t partition_trimmed_end(const struct partition *p,
-                              const struct image_partition *record);
 
 /* As a follower: a verified batch at the log's end; a cut; the log begins anew. The
  * machine, if there is one, hears of it. Cutting below the watermark is the caller's

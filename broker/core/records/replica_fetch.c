@@ -26,6 +26,7 @@ static bool plan(struct node *n, struct fetch *f, const Leat__ReplicaFetchReques
 
         part->offset = in->offset;
         part->durable = in->durable;
+        part->own_start = in->log_start;
         part->own_horizon = (struct horizon){in->removable_end, in->wanted_end};
         part->expired_by = (struct retention_limits){-1, -1};
         part->got_bad_batch = in->got_bad_batch;

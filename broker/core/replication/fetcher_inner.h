@@ -28,7 +28,6 @@ struct following {
     int64_t patience_ms;           /* of the next pause after one */
     int64_t busy_ms;               /* records came lately: it is busy until then */
     int64_t buried_end, clean_end; /* of the leader's log, by its last answer */
-    int64_t trim_retry_ms;         /* its log start is not verified again before */
     bool ack_due;
     bool got_bad_batch; /* the next fetch says so, and the leader checks its files */
     bool validated;     /* the leader has found our log to be the beginning of its own */

@@ -6,6 +6,7 @@
 
 #include "broker/core/metadata/image.h"
 #include "broker/core/records/partition_invariant.h"
+#include "broker/core/records/replica_start.h"
 #include "broker/core/replication/snapshot_link.h"
 #include "broker/core/settings/config.h"
 #include "broker/core/settings/levels.h"
@@ -17,7 +18,7 @@
 #include "storage/store/deletion/quarantine.h"
 #include "storage/segment/transactions.h"
 
-enum { ASK_AGAIN_LEAST_MS = 2, ASK_AGAIN_MOST_MS = 128, TRIM_RETRY_MS = 250 };
+enum { ASK_AGAIN_LEAST_MS = 2, ASK_AGAIN_MOST_MS = 128 };
 
 int64_t fetcher_cut(const struct log *log, int32_t leader_found, int64_t leader_end)
 {
@@ -345,50 +346,23 @@ static bool follow_lacks_format(const struct log *log, struct bytes data)
     return false;
 }
 
-/* The follower deletes the records before `upto` only if a trim in the metadata allows
- * it, or retention does by this log's records and this broker's clock. */
-static bool follow_may_trim(struct following *g, const Leat__ReplicaFetchResult *r,
-                            int64_t upto)
+static void follow_start(struct following *g, const Leat__ReplicaFetchResult *r)
 {
     const struct node *n = g->fetcher->all->node;
     struct partition *p = g->partition;
-    const struct topic *topic = image_topic_by_id(n->image, p->topic_id);
-    enum trim_verdict verdict;
 
-    if (upto <= partition_trimmed_end(p, &topic->partitions[p->number]) || PLANT(60))
-        return true;
-    if (n->now.mono_ms < g->trim_retry_ms)
-        return false;
-    p->undecided_limits = (struct retention_limits){(int64_t)(r->expired_by_ms - 1),
-                                                    (int64_t)(r->expired_by_bytes - 1)};
-    verdict = log_verify_trim(p->log, upto, p->undecided_limits);
-    p->undecided_start = verdict == TRIM_UNDECIDED ? upto : 0;
-    if (verdict == TRIM_ALLOWED)
-        return true;
-    MARK("follower keeps what its leader has deleted");
-    g->trim_retry_ms = n->now.mono_ms + TRIM_RETRY_MS;
-    if (p->refused_start <= log_start(p->log))
-        p->refused_ms = n->now.mono_ms;
-    /* A log that is behind may be too short for retention.bytes. */
-    p->refused_start =
-        verdict == TRIM_REFUSED && log_end(p->log) >= p->told_watermark ? upto : 0;
-    return false;
-}
+    if (r->log_start > log_start(p->log)) {
+        const struct topic *topic = image_topic_by_id(n->image, p->topic_id);
 
-static void follow_start(struct following *g, const Leat__ReplicaFetchResult *r)
-{
-    struct partition *p = g->partition;
-    int64_t upto = r->log_start < p->high_watermark ? r->log_start : p->high_watermark;
-
-    if (upto <= log_start(p->log))
-        p->refused_start = p->undecided_start = 0;
-    if (p->machine != NULL || upto <= log_start(p->log) || !follow_may_trim(g, r, upto))
-        return;
-    follow_check_before_deletion(g);
-    CHECK(g->validated);
-    log_report_deletion(p->log, DELETION_LEADER_START, log_start(p->log), upto);
-    log_trim(p->log, upto);
-    DEBUG_INVARIANT(partition_invariant, p);
+        follow_check_before_deletion(g);
+        CHECK(g->validated);
+        replica_start_schedule_trim(p, &topic->partitions[p->number], r->log_start);
+    }
+    replica_start_note_peer(
+        p, r->log_start,
+        (struct retention_limits){(int64_t)(r->expired_by_ms - 1),
+                                  (int64_t)(r->expired_by_bytes - 1)});
+    replica_start_advance(n, p);
 }
 
 /* What a move brings here may be copied slowly. Once it has all that is committed it may

@@ -88,8 +88,14 @@ static int64_t log_expired_end(const struct log *log, int64_t retention_ms,
     return end_of(log, expired(log, retention_ms, wall_ms, log->config.is_lenient));
 }
 
+void log_limit_expiry(struct log *log, int64_t offset)
+{
+    log->expiry_limit = offset;
+}
+
 static void log_expire_before(struct log *log, int64_t end, enum deletion_reason reason)
 {
+    end = end < log->expiry_limit ? end : log->expiry_limit;
     if (end > log->start && end == log->end)
         MARK("all that a log has is too old");
     log_report_deletion(log, reason, log->start, end);

@@ -36,7 +36,7 @@ struct log *log_new(struct store *store, const struct log_id *id,
     log->id = *id;
     log->config = *config;
     log->refs = 1;
-    log->held_from = INT64_MAX;
+    log->held_from = log->expiry_limit = INT64_MAX;
     log->horizon.removable_end = INT64_MAX;
     log->expired_by = (struct retention_limits){-1, -1};
     log->last_append_ms = -1;

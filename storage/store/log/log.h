@@ -125,6 +125,8 @@ enum trim_verdict log_verify_trim(struct log *log, int64_t offset,
  * do they touch transactions that are unfinished there. Nothing is held before the first
  * call. In memory only. */
 void log_hold(struct log *log, int64_t offset);
+/* The same for retention alone. */
+void log_limit_expiry(struct log *log, int64_t offset);
 
 /* The records before `offset` (<= durable) are committed. The mark only rises, except by
  * truncation. From format 2 on the next checkpoint keeps it, within seconds or at a clean

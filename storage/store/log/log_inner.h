@@ -74,6 +74,7 @@ struct log {
     struct horizon horizon;        /* log_set_horizon */
     int64_t wanted_end;            /* of its own horizon (log_own_horizon) */
     struct trim_check *trim_check; /* or NULL (log_verify_trim) */
+    int64_t expiry_limit;          /* log_limit_expiry */
     struct retention_limits expired_by;
     struct compacted compacted;
     int64_t last_append_ms;

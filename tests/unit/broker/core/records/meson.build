@@ -42,7 +42,7 @@ on_shard_scene = fake_storage + {
   'link_with': [shard_scene, fake_node],
   'dependencies': fake_storage['dependencies'] + [shard_scene_wraps],
 }
-foreach name : ['accounting', 'fetch_look', 'fetch_read', 'offsets', 'partition_roles', 'registration', 'time_reader']
+foreach name : ['accounting', 'fetch_look', 'fetch_read', 'offsets', 'partition_roles', 'registration', 'replica_start', 'time_reader']
   unit_tests += {
     'broker/core/records/test_' + name + '.c': executable(
       'test_' + name,

@@ -115,21 +115,6 @@ START_TEST(the_log_is_told_what_it_must_keep)
 }
 END_TEST
 
-START_TEST(a_new_leader_completes_a_deletion_that_it_was_verifying)
-{
-    partition_told(p, 8);
-    p->undecided_start = 6;
-    scene_elect(1);
-    scene.media->mood.trims = TRIM_UNDECIDED;
-    partition_finish_trim(p);
-    ck_assert_int_eq(log_start(p->log), 0);
-    scene.media->mood.trims = _i ? TRIM_ALLOWED : TRIM_REFUSED;
-    partition_finish_trim(p);
-    ck_assert_int_eq(log_start(p->log), _i ? 6 : 0);
-    ck_assert_int_eq(p->refused_start, _i ? 0 : 6);
-}
-END_TEST
-
 START_TEST(a_watermark_that_was_told_counts_in_its_epoch_only)
 {
     partition_told(p, 12);
@@ -195,6 +180,4 @@ void add_tests(TCase *tc)
         tc, a_follower_remembers_an_unclean_election_longer_than_its_leader, 0, 2);
     tcase_add_test(tc, a_leadership_of_the_previous_process_is_not_resumed);
     tcase_add_test(tc, a_marker_wakes_replicas_but_not_consumers);
-    tcase_add_loop_test(tc, a_new_leader_completes_a_deletion_that_it_was_verifying, 0,
-                        2);
 }

@@ -296,6 +296,7 @@ END_TEST
 
 START_TEST(an_eligible_replica_keeps_its_log_while_the_leaders_metadata_lags)
 {
+    fake_media_mood(fake_wire_media(fleet_wire(f, 2)))->trims = TRIM_REFUSED;
     fleet_create(f, "u", (const int32_t[]){2, 3, 4}, 3, "3");
     fleet_produce(f, 2, "u", 3);
     fleet_pass_ms(f, 600);

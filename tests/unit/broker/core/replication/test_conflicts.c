@@ -156,14 +156,26 @@ START_TEST(a_trim_spares_records_of_later_leader_epochs)
     p->start = 10;
     p->start_epoch = epoch;
     node_note_start(p);
-    node_trim(p);
     ck_assert_str_eq(fleet_log(f, 3, "t"), "3..5/5");
+}
+END_TEST
+
+/* As if broker 3 had expired records just before it lost its leadership. */
+START_TEST(a_followers_later_start_reaches_the_leader_if_it_can_be_verified)
+{
+    fake_media_mood(fake_wire_media(fleet_wire(f, 2)))->trims =
+        _i ? TRIM_ALLOWED : TRIM_REFUSED;
+    log_trim(fleet_partition(f, 3, "t")->log, 2);
+    fleet_pass_ms(f, 2000);
+    ck_assert_str_eq(fleet_log(f, 2, "t"), _i ? "2..3/3" : "0..3/3");
+    ck_assert_int_eq(fleet_partition(f, 2, "t")->refused_start, _i ? 0 : 2);
 }
 END_TEST
 
 /* Its log is empty at offset 3, as if it had trimmed another history. */
 START_TEST(an_empty_replica_that_returns_copies_from_the_leaders_start)
 {
+    fake_media_mood(fake_wire_media(fleet_wire(f, 2)))->trims = TRIM_REFUSED;
     log_trim(fleet_partition(f, 3, "t")->log, 3);
     if (_i == 1) /* while it is in sync, it goes on where it is */
         fleet_produce(f, 2, "t", 1);
@@ -185,6 +197,7 @@ END_TEST
  */
 START_TEST(an_eligible_replica_without_records_goes_on_where_it_is)
 {
+    fake_media_mood(fake_wire_media(fleet_wire(f, 2)))->trims = TRIM_REFUSED;
     fleet_create(f, "u", (const int32_t[]){2, 3}, 2, "2");
     fleet_produce(f, 2, "u", 3);
     fleet_pass_ms(f, 600);
@@ -335,4 +348,6 @@ void add_tests(TCase *tc)
         tc, two_of_three_replicas_need_not_wait_for_the_third_after_a_power_cut, 0, 2);
     tcase_add_test(tc, a_conflict_ends_with_its_topic);
     tcase_add_test(tc, the_end_of_a_leaderless_log_is_reported_once_it_is_durable);
+    tcase_add_loop_test(
+        tc, a_followers_later_start_reaches_the_leader_if_it_can_be_verified, 0, 2);
 }

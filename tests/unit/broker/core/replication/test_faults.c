@@ -301,6 +301,7 @@ START_TEST(a_leader_gives_way_to_replicas_that_begin_within_its_damage)
     for (int i = 0; i < 3; i++)
         fleet_produce(f, 2, "t", 1);
     fleet_pass_ms(f, 600);
+    fake_media_mood(fake_wire_media(fleet_wire(f, 2)))->trims = TRIM_REFUSED;
     for (int32_t id = 3; id <= 4; id++)
         log_trim(fleet_partition(f, id, "t")->log, have_some ? 4 : 5);
     fake_media_lose(fake_wire_media(fleet_wire(f, 2)), topic.id, 3, 5);

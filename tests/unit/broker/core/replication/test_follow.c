@@ -221,12 +221,12 @@ START_TEST(the_leaders_start_is_verified_before_anything_goes)
     result.log_start = 6;
     result.high_watermark = _i == 2 ? 20 : 8;
     take_empty();
-    ck_assert_int_eq(log_start(p->log), _i == 3 ? 6 : 0);
+    ck_assert_int_eq(log_start(p->log), _i == 3 ? 6 : 4);
     ck_assert_int_eq(p->refused_start, _i == 0 ? 6 : 0);
-    ck_assert_int_eq(p->undecided_start, _i == 1 ? 6 : 0);
+    ck_assert_int_eq(p->peer_start, 6);
     scene.media->mood.trims = TRIM_ALLOWED;
     take_empty();
-    ck_assert_int_eq(log_start(p->log), _i == 3 ? 6 : 0);
+    ck_assert_int_eq(log_start(p->log), _i == 3 ? 6 : 4);
     scene.node.now.mono_ms += 1000;
     take_empty();
     ck_assert_int_eq(log_start(p->log), 6);

@@ -164,6 +164,32 @@ START_TEST(what_is_overdue_at_a_start_is_quarantined)
 }
 END_TEST
 
+/* After a restart (_i == 1) the records are overdue, however long the limit lasts. */
+START_TEST(retention_stops_at_its_limit)
+{
+    char second[PATH_BYTES];
+
+    fill(0);
+    const int64_t limit = stored->segments[1]->base + 1;
+
+    path_segment(second, &stored->id, limit - 1);
+    retain_from(RECORDS - 1);
+    if (_i == 1)
+        scene_restart(&s);
+    stored = scene_log(&s, 0);
+    log_hold(stored, RECORDS);
+    log_limit_expiry(stored, limit);
+    scene_pass_seconds(&s, 8);
+    ck_assert_int_eq(log_start(stored), limit);
+    ck_assert_int_eq(stored->segments[0]->base, limit - 1);
+    log_limit_expiry(stored, INT64_MAX);
+    scene_pass_seconds(&s, 8);
+    ck_assert_int_gt(stored->segments[0]->base, limit);
+    ck_assert_int_eq(is_quarantined(second), _i);
+    scene_end(&s);
+}
+END_TEST
+
 START_TEST(a_segment_that_stands_for_a_lost_file_has_the_time_of_the_next)
 {
     char path[PATH_BYTES];
@@ -189,4 +215,5 @@ void add_tests(TCase *tc)
     tcase_add_test(tc, a_segment_that_stands_for_a_lost_file_has_the_time_of_the_next);
     tcase_add_loop_test(
         tc, a_retention_that_was_raised_since_still_counts_and_is_passed_on, 0, 3);
+    tcase_add_loop_test(tc, retention_stops_at_its_limit, 0, 2);
 }
