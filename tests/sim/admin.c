@@ -15,6 +15,7 @@ struct admin {
     bool made[TOPICS_MAX + 1]; /* the last is the crowd's, which no client uses */
     int making;                /* topic of the request under way, -1: none */
     bool has_upgraded;
+    bool is_purging[TOPICS_MAX];
     bool drained[BROKERS_MAX];
     int undraining; /* broker whose draining is being undone, -1: none */
     enum status last;
@@ -268,6 +269,35 @@ static void upgrade(struct admin *a)
     ask(a, RPC_UPGRADE_CLUSTER, &q.base);
 }
 
+/* Lowers retention.ms to a second, or raises it again. */
+static void admin_toggle_purge(struct admin *a, int topic)
+{
+    Leat__AlterTopicRequest q = LEAT__ALTER_TOPIC_REQUEST__INIT;
+    Leat__ConfigEntry e = LEAT__CONFIG_ENTRY__INIT, *list[] = {&e};
+    char name[8];
+
+    topic_name(topic, name);
+    a->is_purging[topic] = !a->is_purging[topic];
+    q.name = name;
+    e.key = "retention.ms";
+    e.value = a->is_purging[topic] ? "1000" : "-1";
+    q.set = list;
+    q.n_set = 1;
+    oracle_retention_requested(a->client.town->oracle, topic, RETENTION_BY_AGE,
+                               a->is_purging[topic] ? 1000 : INT64_MAX);
+    ask(a, RPC_ALTER_TOPIC, &q.base);
+}
+
+static void admin_change_start_or_leader(struct admin *a, int topic)
+{
+    switch (a->is_purging[topic] ? 0 : prng_below(&a->client.random, 4)) {
+    case 0: admin_toggle_purge(a, topic); break;
+    case 1: trim(a, topic); break;
+    case 2: move(a, topic); break;
+    default: elect(a); break;
+    }
+}
+
 static void act(struct admin *a)
 {
     const int topic =
@@ -276,6 +306,11 @@ static void act(struct admin *a)
     /* What was lost there and what was trimmed could not be told apart. */
     const bool is_unclean = topic == swarm_unclean_topic(a->client.town->swarm);
 
+    if (a->client.town->swarm->purges && a->client.topics[topic].known && !is_unclean &&
+        !chance_one_in(&a->client.random, 4)) {
+        admin_change_start_or_leader(a, topic);
+        return;
+    }
     switch (prng_below(&a->client.random, 15)) {
     case 0: delete (a, topic); break;
     case 1:

@@ -60,6 +60,7 @@ leat_sim = executable(
   'oracle_producers.c',
   'oracle_ranges.c',
   'oracle_records.c',
+  'oracle_starts.c',
   'oracle_transactions.c',
   'page.c',
   'producer.c',

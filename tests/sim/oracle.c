@@ -601,6 +601,7 @@ static void oracle_watch_replica(struct oracle *o, struct sim_partition *p,
                                  const struct partition *local)
 {
     watch(o, p, b, local->log, local->role, local->leader_epoch, local->high_watermark);
+    oracle_check_replica_start(o, p, n, local);
     if (o->transaction_count == 0 || o->amid)
         return;
     if (p->topic >= 0 && !p->removed)

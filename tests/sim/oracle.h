@@ -49,6 +49,9 @@ enum retention_kind { RETENTION_BY_AGE, RETENTION_BY_SIZE, RETENTION_KINDS };
 /* In ms or bytes. Requests may arrive late, so the lowest limit counts from now on. */
 void oracle_retention_requested(struct oracle *o, int topic, enum retention_kind kind,
                                 int64_t limit);
+/* A limit has changed, or is a size, in which a leader counts uncommitted records. So a
+ * replica that has missed a deletion may be unable to verify it. */
+bool oracle_deletion_may_be_refused(const struct oracle *o);
 /* Somebody wants the records before `upto` gone. */
 void oracle_trimmed(struct oracle *o, int topic, int32_t partition, int64_t upto);
 /* This excuses nothing until a broker has applied the deletion. */

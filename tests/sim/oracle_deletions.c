@@ -23,8 +23,15 @@ void oracle_retention_requested(struct oracle *o, int topic, enum retention_kind
 {
     int64_t *lowest = &o->retention[topic][kind];
 
+    o->deletion_may_be_refused |=
+        kind == RETENTION_BY_SIZE || (*lowest != 0 && *lowest != limit);
     if (!swarm_compacts(o->swarm, topic) && (*lowest == 0 || limit < *lowest))
         *lowest = limit;
+}
+
+bool oracle_deletion_may_be_refused(const struct oracle *o)
+{
+    return o->deletion_may_be_refused;
 }
 
 int64_t oracle_wall_ms(const struct oracle *o)

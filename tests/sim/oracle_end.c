@@ -66,7 +66,7 @@ static bool settled(struct oracle *o, const struct topic *topic, int32_t number,
             return snprintf(why, 200, "L3 %s/%d: broker %d has no part in it",
                             topic->name, (int)number, (int)ip->replicas[i]) < 0;
     }
-    return true;
+    return oracle_starts_agree(o, p, why);
 }
 
 bool oracle_is_settled(struct oracle *o, char why[static 200])

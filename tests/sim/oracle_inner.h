@@ -42,6 +42,10 @@ struct replica {
     bool
         needs_scan; /* it was restarted, truncated or trimmed since oracle_check_ranges */
     size_t changes; /* of any kind, since then */
+
+    bool decides_start;       /* its retention may pass every other replica's start */
+    bool was_full;            /* its disk, since it left the in-sync set */
+    int64_t unverified_start; /* of another replica, if it is above `start` */
 };
 
 /* Somebody was elected who had nothing after `from` that was committed. What leaders of
@@ -61,6 +65,7 @@ struct sim_partition {
     struct key_state newest[SIM_KEYS]; /* committed */
     bool is_metadata; /* the quorum's log: the same laws, and some of its own */
     struct history committed;
+    int64_t decided_start; /* the highest that a leader has had */
     struct seen seen;
     struct sequences sequences;
     struct producer_arrival *arrivals; /* on any replica, oldest first */
@@ -114,6 +119,7 @@ struct oracle {
     int64_t retention[10][RETENTION_KINDS]; /* 0: none */
     int deletion_requests[10];              /* that have not deleted a topic yet */
     bool was_deleted[10];
+    bool deletion_may_be_refused;
     int64_t deletions_applied; /* the newest metadata that was searched for them */
     struct clock_skew {
         int64_t least_ms, most_ms; /* of a wall clock against the true time, ever */
@@ -169,6 +175,14 @@ void oracle_check_start(struct oracle *o, struct sim_partition *p,
 /* A trim or retention may have deleted the records before this offset, and no others. */
 int64_t oracle_deleted_before(const struct oracle *o, const struct sim_partition *p);
 void oracle_follow_deletions(struct oracle *o, const struct image *image);
+
+/* ---- oracle_starts.c ---- */
+
+void oracle_check_replica_start(struct oracle *o, struct sim_partition *p,
+                                const struct node *n, const struct partition *local);
+/* For a partition with a leader. */
+bool oracle_starts_agree(const struct oracle *o, const struct sim_partition *p,
+                         char why[static 200]);
 
 /* ---- oracle_producers.c ---- */
 

@@ -127,6 +127,7 @@ static bool rest_allows_problem(const struct rest *t, size_t kind)
         [PROBLEM_VOTERS_FEW] = true,
         [PROBLEM_VOTER_SINGLE] = true,
         [PROBLEM_DRAIN_BLOCKED] = s->admins > 0,
+        [PROBLEM_DELETION_REFUSED] = oracle_deletion_may_be_refused(t->oracle),
         [PROBLEM_LOG_DAMAGED] = has_damage,
         [PROBLEM_RECORDS_MISSING] = has_damage,
         [PROBLEM_CHECKPOINT_DAMAGED] = has_damage,

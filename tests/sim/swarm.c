@@ -220,6 +220,7 @@ static void swarm_draw_differences(struct swarm *s, uint64_t seed)
     s->forget = swarm_maybe(&p, 4, 1, 4);
     s->unreadable = swarm_maybe(&p, 4, 1, 4);
     s->late_write = swarm_maybe(&p, 4, 1, 4);
+    s->purges = chance_one_in(&p, 4);
 }
 
 /* No other word depends on these, so mqtt=0 leaves the rest of a seed as it is. */
