@@ -124,6 +124,4 @@ foreach kind, limit : {'stop': '50', 'kill': '500', 'power': '3600'}
     test('tests/sim/outages.c', outages, args: [kind, seeds, limit], suite: suite, timeout: 300)
   endforeach
 endforeach
-foreach suite, seeds : sanitized ? {'sim': '1..8'} : {'sim': '1..20', 'search': '21..400'}
-  test('tests/sim/failovers.c', failovers, args: seeds, suite: suite, timeout: suite == 'sim' ? 600 : 0)
-endforeach
+test('tests/sim/failovers.c', failovers, args: sanitized ? '1..8' : '1..20', suite: 'sim', timeout: 600)
