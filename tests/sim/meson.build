@@ -124,4 +124,6 @@ foreach kind, limit : {'stop': '50', 'kill': '500', 'power': '3600'}
     test('tests/sim/outages.c', outages, args: [kind, seeds, limit], suite: suite, timeout: 300)
   endforeach
 endforeach
-test('tests/sim/failovers.c', failovers, args: sanitized ? '1..8' : '1..20', suite: 'sim', timeout: 600)
+foreach suite, seeds : sanitized ? {'sim': '1..8'} : {'sim': '1..20', 'search': '21..200'}
+  test('tests/sim/failovers.c', failovers, args: seeds, suite: suite, timeout: 600)
+endforeach

@@ -6,7 +6,7 @@
 
 #include <stdlib.h>
 
-void node_call(struct node *n, struct peer_call *c)
+void node_call_for_client(struct node *n, struct peer_call *c)
 {
     abort();
 }
