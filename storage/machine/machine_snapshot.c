@@ -7,6 +7,7 @@
 #include "proto/base/check.h"
 #include "proto/base/memory.h"
 #include "storage/store/deletion/quarantine.h"
+#include "storage/store/reserve.h"
 
 #include <inttypes.h>
 
@@ -170,8 +171,13 @@ static void machine_report_unwritten(const struct machine *m, enum status status
                    m->options.name, m->writing.offset, cause);
 }
 
+static bool machine_lacks_space(const struct machine *m)
+{
+    return store_admit(m->store) == STATUS_DISK_FULL;
+}
+
 /* The log is kept from the snapshot before the newest on, so that a replica that is a
- * little behind needs no snapshot. */
+ * little behind needs no snapshot. A full disk keeps less, and gets snapshots sooner. */
 static void machine_on_written(struct snapshot_write *w, enum status status)
 {
     struct machine *m = container_of(w, struct machine, write);
@@ -185,7 +191,7 @@ static void machine_on_written(struct snapshot_write *w, enum status status)
         m->snapshot = m->writing;
         m->bytes_since -= m->bytes_written;
         m->wants_snapshot = m->is_snapshot_damaged = false;
-        machine_trim_log(m, before);
+        machine_trim_log(m, machine_lacks_space(m) ? m->snapshot.offset : before);
         trim_damaged(m);
     }
     machine_sweep(m);
@@ -198,8 +204,10 @@ static void emit(void *to, struct bytes record)
 
 bool machine_is_large(const struct machine *m)
 {
-    return m->bytes_since >= m->options.snapshot_bytes || m->wants_snapshot ||
-           m->is_snapshot_damaged ||
+    return m->bytes_since >= m->options.snapshot_bytes ||
+           (m->bytes_since >= m->options.snapshot_bytes / 16 + m->snapshot.size &&
+            machine_lacks_space(m)) ||
+           m->wants_snapshot || m->is_snapshot_damaged ||
            (m->damaged_end > m->snapshot.offset && m->damaged_end <= m->applied);
 }
 
@@ -245,6 +253,7 @@ static void machine_scrub_if_due(struct machine *m, struct instant now)
 
 void machine_tick(struct machine *m, struct instant now)
 {
+    log_roll_if_disk_full(m->log);
     if (!is_due(m, now)) {
         machine_scrub_if_due(m, now);
         return;

@@ -26,3 +26,7 @@ uint64_t store_space_above(const struct store *s, enum reserve_floor floor);
 /* As store_admit, which applies FLOOR_PRODUCE. */
 STATUS_MUST_CHECK enum status store_admit_above(const struct store *s,
                                                 enum reserve_floor floor);
+
+/* Only closed segments are compacted or removed. On a full disk this closes the active
+ * one early, unless it is small. */
+void log_roll_if_disk_full(struct log *log);

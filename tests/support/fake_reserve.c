@@ -16,3 +16,8 @@ enum status store_admit_above(const struct store *s, enum reserve_floor floor)
     return mood->full || FLOOR_PRODUCE - mood->reserve_used < floor ? STATUS_DISK_FULL
                                                                     : STATUS_OK;
 }
+
+/* The fake has no segments. */
+void log_roll_if_disk_full(struct log *log)
+{
+}

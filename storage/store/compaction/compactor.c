@@ -148,7 +148,7 @@ void compactor_consider(struct store *s, struct log *log)
     buries = buries_of(s, log);
     if (buries > limit)
         buries = 0;
-    is_due = compact_is_due(&log->config, &b, wall_ms);
+    is_due = compact_is_due(&log->config, &b, wall_ms) || log_may_free_disk(log, &b);
     if (buries > 0 || is_due ||
         (wanted > log->compacted.clean_end && wanted > log->start && wanted <= limit))
         compactor_enqueue(&s->compactor, log, limit, buries, is_due);

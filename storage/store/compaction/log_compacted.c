@@ -146,3 +146,9 @@ void log_roll_if_disk_full(struct log *log)
     log_add_segment(log, log->end);
     store_mark_dirty(log->store, log);
 }
+
+bool log_may_free_disk(const struct log *log, const struct compact_bytes *b)
+{
+    return b->dirty >= EARLY_ROLL_BYTES && log->config.dirty_ppm_min < 1000000 &&
+           store_admit(log->store) == STATUS_DISK_FULL;
+}

@@ -216,8 +216,8 @@ bool log_lags_horizon(const struct log *log);
 /* For ten minutes, or until `needs_bytes` are free for it, unless that is 0. */
 void log_defer_compaction(struct log *log, uint64_t needs_bytes);
 bool log_may_retry_compaction(const struct log *log);
-/* On a full disk no append will close the active segment for compaction. */
-void log_roll_if_disk_full(struct log *log);
+/* On a full disk no append will raise the dirty ratio, so a low one suffices. */
+bool log_may_free_disk(const struct log *log, const struct compact_bytes *b);
 /* Raise log_sparse_end and log_buried_end, in memory at once and with a frame in the
  * group that is returned. */
 journal_seq log_announce_gaps(struct log *log, int64_t sparse_end, int64_t buried_end);

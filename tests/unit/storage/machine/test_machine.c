@@ -4,6 +4,7 @@
  * to it, the sum and the number of records stay what was committed. */
 #include "tests/unit/storage/machine/machine_scene.h"
 
+#include "storage/store/store_inner.h"
 #include "tests/support/suite.h"
 
 #include <stdio.h>
@@ -505,8 +506,30 @@ START_TEST(crashes_lose_no_answered_proposal)
 }
 END_TEST
 
+START_TEST(a_full_disk_gets_an_early_snapshot_and_keeps_no_log_before_it)
+{
+    struct counter c;
+
+    counter_begin(&c, 1, 16000);
+    for (uint64_t n = 0; n < 50; n++)
+        add(&c, n, 1);
+    turns(&c, 200);
+    ck_assert_int_eq(machine_snapshot_offset(c.machine), 0);
+    simdisk_set_capacity(c.sim, UINT64_C(1) << 30);
+    c.store->options.reserve_bytes = UINT64_C(1) << 30;
+    store_tick(c.store, c.now);
+    turns(&c, 200);
+    ck_assert_int_eq(log_start(machine_log(c.machine)), 50);
+    counter_close(&c);
+    ck_assert_int_eq(counter_open(&c), STATUS_OK);
+    ck_assert_uint_eq(c.sum, 49 * 50 / 2);
+    counter_end(&c);
+}
+END_TEST
+
 void add_tests(TCase *tc)
 {
+    tcase_add_test(tc, a_full_disk_gets_an_early_snapshot_and_keeps_no_log_before_it);
     tcase_add_test(tc, proposals_are_applied_in_order_once_committed);
     tcase_add_test(tc, restart_rebuilds_the_state);
     tcase_add_test(tc, damaged_snapshot_is_not_believed);

@@ -581,8 +581,26 @@ START_TEST(a_copy_is_removed_when_others_take_its_room)
 }
 END_TEST
 
+START_TEST(a_full_disk_is_compacted_below_the_dirty_ratio)
+{
+    struct table *t = open_large_table();
+
+    table_compact(t);
+    t->log->config.dirty_ppm_min = 990000;
+    table_fill(t, (unsigned)log_segment_count(t->log) + 1);
+    table_commit(t, 20);
+    ck_assert_uint_eq(t->runs, 1);
+    leave_for_compaction(t, 64 * KIB);
+    table_compact(t);
+    ck_assert_uint_eq(t->runs, 2);
+    ck_assert_int_eq(t->report.status, STATUS_OK);
+    table_close(t);
+}
+END_TEST
+
 void add_tests(TCase *tc)
 {
+    tcase_add_test(tc, a_full_disk_is_compacted_below_the_dirty_ratio);
     tcase_add_test(tc, no_run_begins_while_the_settings_are_stale);
     tcase_add_test(tc, a_segment_is_due_exactly_at_the_minimum_lag);
     tcase_add_test(tc, tombstones_stay_while_a_run_cannot_reach_them_all);
