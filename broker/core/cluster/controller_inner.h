@@ -32,7 +32,9 @@ struct session {
     bool reports_tails;          /* its release does, and the missing ones will follow */
     bool is_full;
     struct broker_ids unconfirmed, unreachable; /* by its newest heartbeat */
-    int64_t resumed_ms;    /* its last heartbeat that was overdue, or its first */
+    int64_t resumed_ms; /* its last heartbeat that was overdue, or its first */
+    int64_t
+        alone_ms; /* its activation, or when it last dropped a follower; 0: not known */
     int64_t active_offset; /* metadata that includes its activation; 0: not by us */
     int64_t reachable_ms;  /* since when it is active, and not reported as unreachable */
     int64_t doubted_ms;    /* since when; INT64_MAX: there are none, or no more waiting */

@@ -5,7 +5,6 @@
 
 #include "broker/core/cluster/findings.h"
 #include "broker/core/cluster/peer_watch.h"
-#include "broker/core/metadata/id_set.h"
 #include "broker/core/settings/config.h"
 #include "proto/base/mark.h"
 #include "proto/base/memory.h"
@@ -46,16 +45,14 @@ void session_hear_reachability(struct controller *c, struct session *s,
 void controller_add_unreachable(const struct controller *c,
                                 const struct image_partition *p, struct elect_rules *r)
 {
-    for (size_t i = 0; i < p->replica_count && !PLANT(88); i++) {
+    r->unreachable_count = p->replica_count;
+    for (size_t i = 0; i < p->replica_count; i++) {
         const struct session *s = controller_reporter(c, p->replicas[i]);
 
-        for (size_t j = 0; s != NULL && j < s->unreachable.count; j++) {
-            const int32_t id = s->unreachable.list[j];
-
-            if (image_has(p->replicas, p->replica_count, id) &&
-                !image_has(r->unreachable, r->unreachable_count, id))
-                set_add(r->unreachable, &r->unreachable_count, id);
-        }
+        r->unreachable[i].node_id = p->replicas[i];
+        for (size_t j = 0; s != NULL && j < p->replica_count; j++)
+            r->unreachable[j].reporters +=
+                image_has(s->unreachable.list, s->unreachable.count, p->replicas[j]);
     }
 }
 

@@ -214,23 +214,36 @@ static int32_t first_active(const struct draft *d, const int32_t *set, size_t co
     return -1;
 }
 
-static bool rules_avoid(const struct elect_rules *r, int32_t id)
+static int32_t rules_unreachable_for(const struct elect_rules *r, int32_t id)
 {
-    return image_has(r->full, r->full_count, id) ||
-           image_has(r->unreachable, r->unreachable_count, id);
+    for (size_t i = 0; i < r->unreachable_count; i++)
+        if (r->unreachable[i].node_id == id)
+            return r->unreachable[i].reporters;
+    return 0;
 }
 
-/* The first active in-sync replica that is reachable and has room; -1 if there is none.
- */
-static int32_t draft_first_suitable(const struct draft *d, const struct elect_rules *r)
+static bool rules_is_better_leader(const struct elect_rules *r, int32_t id, int32_t than)
 {
-    int32_t suitable[PARTITION_REPLICAS_MAX];
-    size_t count = 0;
+    const int reach = rules_unreachable_for(r, than) - rules_unreachable_for(r, id);
+    const int room =
+        image_has(r->full, r->full_count, than) - image_has(r->full, r->full_count, id);
 
-    for (size_t i = 0; i < d->p.in_sync_count; i++)
-        if (!rules_avoid(r, d->p.in_sync[i]))
-            suitable[count++] = d->p.in_sync[i];
-    return count > 0 ? first_active(d, suitable, count, r) : -1;
+    return reach >= 0 && room >= 0 && reach + room > 0;
+}
+
+/* The best active in-sync replica, the first of equal ones; `best` (or -1) if none is
+ * better. */
+static int32_t draft_best_in_sync(const struct draft *d, int32_t best,
+                                  const struct elect_rules *r)
+{
+    for (size_t i = 0; i < d->p.replica_count; i++) {
+        const int32_t id = d->p.replicas[i];
+
+        if (image_has(d->p.in_sync, d->p.in_sync_count, id) && is_active(r, id) &&
+            (best < 0 || rules_is_better_leader(r, id, best)))
+            best = id;
+    }
+    return best;
 }
 
 static const struct replica_tail *rules_find_tail(const struct elect_rules *r, int32_t id)
@@ -537,9 +550,7 @@ void draft_elect(struct draft *d, const struct elect_rules *r)
     if (p->leader >= 0 && image_has(p->in_sync, p->in_sync_count, p->leader) &&
         is_active(r, p->leader))
         return;
-    id = draft_first_suitable(d, r);
-    if (id < 0)
-        id = first_active(d, p->in_sync, p->in_sync_count, r);
+    id = draft_best_in_sync(d, -1, r);
     if (id < 0) {
         id = choose_eligible(d, r, &wait);
         if (id >= 0) {
@@ -563,24 +574,22 @@ void draft_elect(struct draft *d, const struct elect_rules *r)
 
 bool draft_hand_over(struct draft *d, const struct elect_rules *r)
 {
-    const int32_t id = draft_first_suitable(d, r);
+    const int32_t leader = d->p.leader, id = draft_best_in_sync(d, leader, r);
     struct elect_rules without_leader;
 
-    if (!rules_avoid(r, d->p.leader))
-        return false;
-    if (id >= 0) {
+    if (id != leader) {
         MARK("a full or unreachable leader hands over");
         lead(d, id);
         return true;
     }
-    if (!image_has(r->unreachable, r->unreachable_count, d->p.leader))
+    if (rules_unreachable_for(r, leader) == 0)
         return false;
     without_leader = *r;
     without_leader.gone = d->p.leader;
     without_leader.unclean = false;
     draft_leave(d, d->p.leader, false, &without_leader);
     draft_elect(d, &without_leader);
-    return d->p.leader >= 0 && !rules_avoid(r, d->p.leader);
+    return d->p.leader >= 0 && rules_is_better_leader(r, d->p.leader, leader);
 }
 
 bool draft_prefer(struct draft *d, const struct elect_rules *r)
@@ -588,7 +597,8 @@ bool draft_prefer(struct draft *d, const struct elect_rules *r)
     int32_t preferred = d->p.replicas[0];
 
     if (d->p.leader == preferred || !is_active(r, preferred) ||
-        rules_avoid(r, preferred) ||
+        image_has(r->full, r->full_count, preferred) ||
+        rules_unreachable_for(r, preferred) > 0 ||
         !image_has(d->p.in_sync, d->p.in_sync_count, preferred))
         return false;
     MARK("preferred leader is back");

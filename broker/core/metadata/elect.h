@@ -61,7 +61,10 @@ struct elect_rules {
     size_t unreported_count;
     int32_t full[PARTITION_REPLICAS_MAX]; /* their disks are full */
     size_t full_count;
-    int32_t unreachable[PARTITION_REPLICAS_MAX]; /* for another active replica */
+    struct unreachable_replica {
+        int32_t node_id;
+        int32_t reporters; /* other active replicas that do not reach it */
+    } unreachable[PARTITION_REPLICAS_MAX];
     size_t unreachable_count;
     /* Not eligible, but nothing is known to have been committed since it left the in-sync
      * set, so its log reveals an old copy as well as an eligible one's; -1: none. */
@@ -120,9 +123,9 @@ void draft_in_sync(struct draft *d, const int32_t *in_sync, size_t count,
  * up. An unclean election waits for the active replicas' reports, and takes the log that
  * goes furthest. */
 void draft_elect(struct draft *d, const struct elect_rules *r);
-/* A leader that is full or unreachable gives way to an in-sync replica that is neither.
- * An unreachable one may have dropped its followers already, so an eligible one will do
- * then. False if there is none: the draft must not be used. */
+/* The leader gives way to an in-sync replica that more replicas reach or that has room,
+ * and that is worse in neither. An unreachable one may have dropped its followers, so an
+ * eligible one will do then. False if there is none: the draft must not be used. */
 bool draft_hand_over(struct draft *d, const struct elect_rules *r);
 /* Let the first replica lead if it is in sync, active, reachable and has room. */
 bool draft_prefer(struct draft *d, const struct elect_rules *r);

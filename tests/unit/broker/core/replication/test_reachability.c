@@ -209,17 +209,17 @@ START_TEST(a_refusing_firewall_fences_only_once)
 }
 END_TEST
 
-START_TEST(an_eligible_replica_takes_over_if_the_leader_has_dropped_its_followers)
+START_TEST(an_eligible_replica_takes_over_if_the_leader_has_just_dropped_its_followers)
 {
     firewall.others = STATUS_UNREACHABLE;
     fleet_produce(f, 2, "t", 1);
-    fleet_pass_in_steps(f, 5LL * SESSION_MS, STEP_MS);
+    fleet_pass_in_steps(f, _i ? 50000 : 40000, STEP_MS);
     ck_assert_int_eq(partition_now()->leader, 2);
     ck_assert_uint_eq(partition_now()->in_sync_count, 1);
     firewall.polls = STATUS_UNREACHABLE;
     fleet_pass_ms(f, 2LL * SESSION_MS);
-    ck_assert_int_ne(partition_now()->leader, 2);
-    ck_assert_uint_eq(partition_now()->in_sync_count, 3);
+    ck_assert_int_eq(partition_now()->leader == 2, _i);
+    ck_assert_uint_eq(partition_now()->in_sync_count, _i ? 1 : 3);
 }
 END_TEST
 
@@ -270,6 +270,25 @@ START_TEST(a_broker_that_was_cut_off_moves_no_leader_while_it_connects_again)
 }
 END_TEST
 
+static enum status cut_broker_2_from_3_and_4(int32_t caller, int32_t callee,
+                                             ProtobufCMessage *m)
+{
+    return (caller == 2 && callee > 2) || (caller > 2 && callee == 2) ? STATUS_UNREACHABLE
+                                                                      : STATUS_OK;
+}
+
+START_TEST(after_a_cut_in_both_directions_the_larger_side_leads)
+{
+    fleet_move(f, "t", (const int32_t[]){2, 3, 4}, 3);
+    fleet_pass_ms(f, SESSION_MS + (int64_t)_i * 100);
+    fleet_filter_calls(f, cut_broker_2_from_3_and_4);
+    fleet_pass_in_steps(f, 6LL * SESSION_MS, 10);
+    ck_assert_int_gt(partition_now()->leader, 2);
+    ck_assert_uint_ge(partition_now()->in_sync_count, 2);
+    assert_metadata_stays_for(5LL * SESSION_MS);
+}
+END_TEST
+
 START_TEST(an_older_release_is_reachable_and_polled_at_the_usual_rate)
 {
     firewall.polls = STATUS_UNKNOWN_API;
@@ -294,12 +313,14 @@ void add_tests(TCase *tc)
         a_leader_behind_a_firewall_hands_over_until_it_has_been_reachable_for_a_minute, 0,
         2);
     tcase_add_test(tc, a_refusing_firewall_fences_only_once);
-    tcase_add_test(
-        tc, an_eligible_replica_takes_over_if_the_leader_has_dropped_its_followers);
+    tcase_add_loop_test(
+        tc, an_eligible_replica_takes_over_if_the_leader_has_just_dropped_its_followers,
+        0, 2);
     tcase_add_loop_test(tc, only_the_reports_of_a_partitions_replicas_move_its_leader, 0,
                         2);
     tcase_add_test(
         tc, a_restarted_broker_is_a_problem_until_reached_and_leads_a_minute_later);
     tcase_add_test(tc, a_broker_that_was_cut_off_moves_no_leader_while_it_connects_again);
+    tcase_add_loop_test(tc, after_a_cut_in_both_directions_the_larger_side_leads, 0, 5);
     tcase_add_test(tc, an_older_release_is_reachable_and_polled_at_the_usual_rate);
 }
