@@ -9,6 +9,7 @@
 #include "broker/core/shard/lease.h"
 
 #include <stdio.h>
+#include <stdlib.h>
 
 bool node_knows(const struct node *n)
 {
@@ -109,7 +110,11 @@ void node_look_behind(struct node *n)
 
 bool node_is_unused(const struct node *n)
 {
-    return quorum_epoch(n->quorum) == 0 && quorum_opened_end(n->quorum) == 0;
+    struct log_id *ids;
+    const size_t logs = store_list_unopened(n->store, &ids);
+
+    free(ids);
+    return logs == 0 && quorum_epoch(n->quorum) == 0 && quorum_opened_end(n->quorum) == 0;
 }
 
 bool node_has_caught_up(const struct node *n, char why[static 160])
