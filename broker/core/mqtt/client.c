@@ -353,6 +353,13 @@ void mqtt_client_detach(struct mqtt_client *c)
     mqtt_inbox_advance(c);
 }
 
+static enum lease_grace mqtt_client_grace(const struct mqtt_client *c)
+{
+    return c->session.expiry_s == 0 && c->subscriber.subscriptions.count > 0
+               ? GRACE_CLEAN_SUBSCRIBER
+               : GRACE_PRODUCER;
+}
+
 void mqtt_client_tick(struct mqtt_client *c, bool has_new_metadata)
 {
     const int64_t now_ms = c->node->now.mono_ms;
@@ -368,7 +375,8 @@ void mqtt_client_tick(struct mqtt_client *c, bool has_new_metadata)
         c->host->is_silent(c->ctx))
         mqtt_client_close(c, (struct mqtt_error){MQTT_KEEP_ALIVE_TIMEOUT,
                                                  "no packet within the MQTT keep-alive"});
-    if (c->state == CLIENT_OPEN && lease_must_redirect(c->node))
+    if (c->state == CLIENT_OPEN &&
+        lease_must_redirect_after(c->node, mqtt_client_grace(c)))
         mqtt_client_close(c, mqtt_cannot_route);
     mqtt_subscriber_tick(c, has_new_metadata);
     mqtt_outbox_tick(c);

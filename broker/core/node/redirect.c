@@ -4,9 +4,9 @@
  * errors make each protocol's clients use another broker:
  *
  *   native  metadata names no controller, so libleat asks another broker
- *   Kafka   the connection is closed (kafka/redirect.c)
+ *   Kafka   retriable errors, then the connection is closed (kafka/redirect.c)
  *   HTTP    503 without retries (route_may_retry); streams end
- *   MQTT    clients are closed and refused
+ *   MQTT    new clients are refused, then connected ones closed
  *
  * The broker cannot tell its own isolation from the loss of the quorum. So it still
  * serves metadata, committed records and diagnostics, also through brokers that answer

@@ -30,5 +30,10 @@ bool lease_may_delete(const struct node *n)
 
 bool lease_must_redirect(const struct node *n)
 {
-    return n->view.redirect_ms != 0 && n->now.mono_ms >= n->view.redirect_ms;
+    return lease_must_redirect_after(n, GRACE_NONE);
+}
+
+bool lease_must_redirect_after(const struct node *n, enum lease_grace grace)
+{
+    return n->view.redirect_ms != 0 && n->now.mono_ms - grace >= n->view.redirect_ms;
 }

@@ -33,3 +33,15 @@ bool lease_may_delete(const struct node *n);
  * advance. Either it cannot be stored, or the broker has joined, reaches no controller,
  * and its lease ended quorum.fetch.timeout.ms ago, which leaves time for an election. */
 bool lease_must_redirect(const struct node *n);
+
+/* After a short outage of the whole network there is no better broker, and a closed
+ * connection does harm: kcat exits, names must resolve again, and an MQTT subscriber
+ * without a persistent session misses messages. So connections that carry records are
+ * closed only this much later (ms), unless the metadata cannot be stored. */
+enum lease_grace {
+    GRACE_NONE = 0,
+    GRACE_CONSUMER = 1200,
+    GRACE_PRODUCER = 5000,
+    GRACE_CLEAN_SUBSCRIBER = 30000,
+};
+bool lease_must_redirect_after(const struct node *n, enum lease_grace grace);

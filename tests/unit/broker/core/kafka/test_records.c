@@ -4,7 +4,7 @@
  * that these clients understand. */
 #include "broker/core/kafka/kafka.h"
 #include "broker/core/metadata/image.h"
-#include "broker/core/shard/node_state.h"
+#include "broker/core/shard/lease.h"
 #include "tests/unit/broker/core/kafka/scene.h"
 #include "tests/support/suite.h"
 
@@ -571,10 +571,10 @@ START_TEST(an_isolated_broker_sends_clients_away_once_it_has_nothing_to_deliver)
     fake_wire_run(w);
     produce_to("t", 0, 1, 0);
     hear();
-    lose_controller(expired_ms);
+    lose_controller(expired_ms + GRACE_CONSUMER);
     fetch(11, &(struct ask){.max_bytes = 1000}, 1, 0, 1000);
     ck_assert(!was_sent_away());
-    lose_controller(expired_ms);
+    lose_controller(expired_ms + GRACE_CONSUMER);
     list(4, &earliest, 1);
     ck_assert(!was_sent_away());
 
@@ -583,13 +583,13 @@ START_TEST(an_isolated_broker_sends_clients_away_once_it_has_nothing_to_deliver)
                      .topic = "t", .offsets = {1}, .count = 1, .max_bytes = 1000});
     fake_wire_run(w);
     ck_assert(is_isolated == (strstr(fake_wire_said(w), "NOT_LEADER") != NULL));
-    lose_controller(expired_ms);
+    lose_controller(expired_ms + GRACE_CONSUMER);
     fetch(11, &(struct ask){.offset = 1, .max_bytes = 1000}, 1, 0, 1000);
     ck_assert(is_isolated == was_sent_away());
-    lose_controller(expired_ms);
+    lose_controller(expired_ms + GRACE_CONSUMER);
     list(4, &latest, 1);
     ck_assert(is_isolated == was_sent_away());
-    lose_controller(expired_ms);
+    lose_controller(expired_ms + GRACE_PRODUCER);
     produce_to("t", 0, 1, 0);
     ck_assert(is_isolated == was_sent_away());
     lose_controller(expired_ms);

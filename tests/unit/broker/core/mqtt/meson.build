@@ -18,7 +18,7 @@ mqtt_cluster = static_library(
 )
 foreach name, wraps : {
   'admissions': [],
-  'client': '-Wl,--wrap=lease_must_redirect',
+  'client': [],
   'delivery_memory': [],
   'hub': '-Wl,--wrap=gateway_payload,--wrap=iterate_begin,--wrap=restore_has_marked',
   'inbox': [],

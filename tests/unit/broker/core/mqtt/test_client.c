@@ -113,23 +113,25 @@ START_TEST(a_will_needs_the_right_to_write_its_topic)
 }
 END_TEST
 
-static bool has_stale_metadata;
-
-bool __wrap_lease_must_redirect(const struct node *n);
-bool __wrap_lease_must_redirect(const struct node *n)
+START_TEST(an_isolated_broker_refuses_clients_and_closes_clean_subscribers_last)
 {
-    return has_stale_metadata;
-}
+    struct device *publisher = CONNECT("a");
+    struct device *subscriber = cluster_subscribe(CONNECT("s"), "x", 1);
 
-START_TEST(a_broker_with_stale_metadata_closes_and_refuses_clients)
-{
-    struct device *d = CONNECT("a");
-
-    has_stale_metadata = true;
+    fleet_cut(fleet, GATEWAY, COORDINATOR);
+    fleet_cut(fleet, GATEWAY, LEADER);
+    PUBLISH(publisher, "y", "waits", .qos = 1);
+    cluster_pass_ms(6000);
     EXPECT(OPEN("b"), "CONNACK 88; closed");
-    cluster_pass_ms(1000);
-    has_stale_metadata = false;
-    EXPECT(d, "DISCONNECT 8b; closed");
+    EXPECT(publisher, "");
+    cluster_pass_ms(3000);
+    ck_assert_ptr_nonnull(strstr(cluster_await(publisher, 1), "closed"));
+    cluster_pass_ms(20000);
+    EXPECT(subscriber, "");
+    cluster_pass_ms(5000);
+    EXPECT(subscriber, "DISCONNECT 8b; closed");
+    fleet_heal(fleet);
+    cluster_pass_ms(3000);
 }
 END_TEST
 
@@ -318,7 +320,8 @@ void add_tests(TCase *tc)
     tcase_add_test(tc, connect_waits_eight_seconds_for_the_coordinator);
     tcase_add_test(tc, a_socket_that_closes_before_connack_leaves_no_session);
     tcase_add_test(tc, a_will_needs_the_right_to_write_its_topic);
-    tcase_add_test(tc, a_broker_with_stale_metadata_closes_and_refuses_clients);
+    tcase_add_test(tc,
+                   an_isolated_broker_refuses_clients_and_closes_clean_subscribers_last);
     tcase_add_test(tc, a_drain_saves_sessions_refuses_clients_and_defers_wills);
     tcase_add_test(tc, a_stop_does_not_wait_for_the_coordinator);
     tcase_add_test(
