@@ -131,7 +131,7 @@ START_TEST(an_isolated_broker_refuses_clients_and_closes_clean_subscribers_last)
     cluster_pass_ms(5000);
     EXPECT(subscriber, "DISCONNECT 8b; closed");
     fleet_heal(fleet);
-    cluster_pass_ms(3000);
+    cluster_pass_ms(15000);
 }
 END_TEST
 
