@@ -102,8 +102,11 @@ class Snapshots(Top):
 
 class DeadLeader(ClusterTest):
     def test_the_partitions_of_the_other_leaders_are_counted(self) -> None:
-        """The broker that dies stays the leader of the first partition: its session is long."""
-        cluster = self.cluster(3, args=("--broker.session.timeout.ms", "10m"))
+        """The broker that dies stays the leader of the first partition: its session is long,
+        and its proxy still accepts connections."""
+        fronts = Fronts(Weather())
+        self.addCleanup(fronts.close)
+        cluster = self.cluster(3, args=("--broker.session.timeout.ms", "10m"), front=fronts.front)
         cluster.create("t", partitions=3, replication=1, **{"min.insync.replicas": "1"})
         cluster.ask("produce", "t", "-p", "2", input="x\n")
         cluster.create("live", partitions=1, replication=3)
