@@ -31,7 +31,10 @@ void oracle_retention_requested(struct oracle *o, int topic, enum retention_kind
 
 bool oracle_deletion_may_be_refused(const struct oracle *o)
 {
-    return o->deletion_may_be_refused;
+    /* At feature level 1, a timestamp that damage has put into the future never expires.
+     */
+    return o->deletion_may_be_refused ||
+           (o->swarm->old == 1 && o->swarm->decay + o->swarm->rot > 0);
 }
 
 int64_t oracle_wall_ms(const struct oracle *o)

@@ -54,7 +54,7 @@ static bool oracle_deletion_may_be_unverifiable(const struct oracle *o)
 {
     const struct swarm *s = o->swarm;
 
-    return o->deletion_may_be_refused || s->clock + s->leap + s->drift_ppm > 0;
+    return oracle_deletion_may_be_refused(o) || s->clock + s->leap + s->drift_ppm > 0;
 }
 
 bool oracle_starts_agree(const struct oracle *o, const struct sim_partition *p,
