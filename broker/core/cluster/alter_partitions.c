@@ -103,8 +103,10 @@ static enum status decide_one(struct task *t, struct change *change,
                                             : STATUS_INVALID_REQUEST;
     if (st || a->partition_epoch < p->partition_epoch)
         return st;
-    if (a->n_in_sync < p->in_sync_count)
-        controller_session(t->controller, sender)->alone_ms = c->now.mono_ms;
+    for (size_t i = 0; i < p->in_sync_count; i++)
+        if (!image_has(a->in_sync, a->n_in_sync, p->in_sync[i]) &&
+            controller_may_hand_over_soon(c, sender, p->in_sync[i]))
+            return STATUS_INELIGIBLE_REPLICA;
     rules = controller_elect_rules(c, topic, p);
     draft_init(&d, p);
     d.touched = true; /* also if it asks for what is: what it asked before is void then */

@@ -32,9 +32,7 @@ struct session {
     bool reports_tails;          /* its release does, and the missing ones will follow */
     bool is_full;
     struct broker_ids unconfirmed, unreachable; /* by its newest heartbeat */
-    int64_t resumed_ms; /* its last heartbeat that was overdue, or its first */
-    int64_t
-        alone_ms; /* its activation, or when it last dropped a follower; 0: not known */
+    int64_t resumed_ms;    /* its last heartbeat that was overdue, or its first */
     int64_t active_offset; /* metadata that includes its activation; 0: not by us */
     int64_t reachable_ms;  /* since when it is active, and not reported as unreachable */
     int64_t doubted_ms;    /* since when; INT64_MAX: there are none, or no more waiting */
@@ -143,6 +141,10 @@ void controller_add_unreachable(const struct controller *c,
  * two balance intervals, in which clients' cached addresses expire. */
 bool controller_may_return_leadership(const struct controller *c,
                                       const struct image_partition *p);
+/* The follower is up and has just lost its connection to the leader. It stays in sync for
+ * the seconds until that is decided, or it could not take over. */
+bool controller_may_hand_over_soon(const struct controller *c, int32_t leader,
+                                   int32_t follower);
 /* Its connection has closed and its port refuses, so its session ends now. */
 bool controller_presumes_dead(const struct controller *c, int32_t node_id);
 

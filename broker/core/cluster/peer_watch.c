@@ -56,7 +56,8 @@ static bool peer_is_unreachable(const struct watched_peer *p)
 
 static bool peer_is_confirmed(const struct watched_peer *p)
 {
-    return p->has_answered && !peer_is_unreachable(p);
+    return p->has_answered &&
+           p->failed_ms > p->watch->node->now.mono_ms - p->watch->wait_ms;
 }
 
 static void peer_on_answer(struct watched_peer *p)

@@ -45,7 +45,7 @@ void session_hear_reachability(struct controller *c, struct session *s,
 void controller_add_unreachable(const struct controller *c,
                                 const struct image_partition *p, struct elect_rules *r)
 {
-    r->unreachable_count = p->replica_count;
+    r->unreachable_count = PLANT(88) ? 0 : p->replica_count;
     for (size_t i = 0; i < p->replica_count; i++) {
         const struct session *s = controller_reporter(c, p->replicas[i]);
 
@@ -54,6 +54,15 @@ void controller_add_unreachable(const struct controller *c,
             r->unreachable[j].reporters +=
                 image_has(s->unreachable.list, s->unreachable.count, p->replicas[j]);
     }
+}
+
+bool controller_may_hand_over_soon(const struct controller *c, int32_t leader,
+                                   int32_t follower)
+{
+    const struct session *s = controller_reporter(c, follower);
+
+    return s != NULL && image_has(s->unconfirmed.list, s->unconfirmed.count, leader) &&
+           !image_has(s->unreachable.list, s->unreachable.count, leader);
 }
 
 /* A broker polls another one only after it has applied that one's activation. */

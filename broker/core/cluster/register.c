@@ -333,17 +333,6 @@ static void relieve(const struct controller *c, struct change *change,
         controller_put(change, topic, number, &d);
 }
 
-/* A replica that is only eligible lacks what the leader has taken with acks=1 since it
- * was left alone, so it takes over only soon after. This outlasts DOUBT_MS. */
-enum { ALONE_MS_MAX = 45000 };
-
-static bool controller_was_just_left_alone(const struct controller *c, int32_t leader)
-{
-    const struct session *s = controller_find_session(c, leader);
-
-    return s != NULL && s->alone_ms != 0 && c->now.mono_ms - s->alone_ms < ALONE_MS_MAX;
-}
-
 static bool partition_draft_handover(const struct controller *c,
                                      const struct topic *topic, int32_t number,
                                      const Leat__BrokerHeartbeatRequest *q,
@@ -357,9 +346,7 @@ static bool partition_draft_handover(const struct controller *c,
         return false;
     rules = controller_elect_rules(c, topic, p);
     draft_init(d, p);
-    return draft_hand_over(d, &rules) &&
-           (image_has(p->in_sync, p->in_sync_count, d->p.leader) ||
-            controller_was_just_left_alone(c, p->leader));
+    return draft_hand_over(d, &rules);
 }
 
 static void partition_hand_over(const struct controller *c, struct change *change,
@@ -506,7 +493,6 @@ static void finish_heartbeat(struct task *t)
 
     CHECK(b != NULL); /* nothing else is decided before this task has finished */
     if (h->activates) {
-        controller_session(c, b->node_id)->alone_ms = c->now.mono_ms;
         controller_session(c, b->node_id)->active_offset = c->o.image->applied;
         controller_session(c, b->node_id)->reachable_ms = c->now.mono_ms;
     }

@@ -574,22 +574,13 @@ void draft_elect(struct draft *d, const struct elect_rules *r)
 
 bool draft_hand_over(struct draft *d, const struct elect_rules *r)
 {
-    const int32_t leader = d->p.leader, id = draft_best_in_sync(d, leader, r);
-    struct elect_rules without_leader;
+    const int32_t id = draft_best_in_sync(d, d->p.leader, r);
 
-    if (id != leader) {
-        MARK("a full or unreachable leader hands over");
-        lead(d, id);
-        return true;
-    }
-    if (rules_unreachable_for(r, leader) == 0)
+    if (id == d->p.leader)
         return false;
-    without_leader = *r;
-    without_leader.gone = d->p.leader;
-    without_leader.unclean = false;
-    draft_leave(d, d->p.leader, false, &without_leader);
-    draft_elect(d, &without_leader);
-    return d->p.leader >= 0 && rules_is_better_leader(r, d->p.leader, leader);
+    MARK("a full or unreachable leader hands over");
+    lead(d, id);
+    return true;
 }
 
 bool draft_prefer(struct draft *d, const struct elect_rules *r)

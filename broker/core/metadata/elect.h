@@ -124,8 +124,8 @@ void draft_in_sync(struct draft *d, const int32_t *in_sync, size_t count,
  * goes furthest. */
 void draft_elect(struct draft *d, const struct elect_rules *r);
 /* The leader gives way to an in-sync replica that more replicas reach or that has room,
- * and that is worse in neither. An unreachable one may have dropped its followers, so an
- * eligible one will do then. False if there is none: the draft must not be used. */
+ * and that is worse in neither; false if there is none. An eligible replica will not do:
+ * it may lack any number of records that were taken with acks=1. */
 bool draft_hand_over(struct draft *d, const struct elect_rules *r);
 /* Let the first replica lead if it is in sync, active, reachable and has room. */
 bool draft_prefer(struct draft *d, const struct elect_rules *r);

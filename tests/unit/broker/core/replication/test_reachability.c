@@ -209,17 +209,27 @@ START_TEST(a_refusing_firewall_fences_only_once)
 }
 END_TEST
 
-START_TEST(an_eligible_replica_takes_over_if_the_leader_has_just_dropped_its_followers)
+START_TEST(a_replica_that_is_only_eligible_does_not_replace_a_live_leader)
 {
     firewall.others = STATUS_UNREACHABLE;
     fleet_produce(f, 2, "t", 1);
-    fleet_pass_in_steps(f, _i ? 50000 : 40000, STEP_MS);
-    ck_assert_int_eq(partition_now()->leader, 2);
+    fleet_pass_in_steps(f, 5LL * SESSION_MS, STEP_MS);
     ck_assert_uint_eq(partition_now()->in_sync_count, 1);
     firewall.polls = STATUS_UNREACHABLE;
+    assert_metadata_stays_for(5LL * SESSION_MS);
+    ck_assert_uint_eq(unreachable_count(), 1);
+}
+END_TEST
+
+START_TEST(a_leader_cannot_drop_followers_that_are_about_to_report_it)
+{
+    firewall.others = STATUS_UNREACHABLE;
+    fleet_produce(f, 2, "t", 1);
+    fleet_pass_ms(f, 1200 + (int64_t)_i * 200);
+    firewall.polls = STATUS_UNREACHABLE;
     fleet_pass_ms(f, 2LL * SESSION_MS);
-    ck_assert_int_eq(partition_now()->leader == 2, _i);
-    ck_assert_uint_eq(partition_now()->in_sync_count, _i ? 1 : 3);
+    ck_assert_int_eq(partition_now()->leader, 3);
+    ck_assert_uint_eq(partition_now()->in_sync_count, 3);
 }
 END_TEST
 
@@ -313,9 +323,9 @@ void add_tests(TCase *tc)
         a_leader_behind_a_firewall_hands_over_until_it_has_been_reachable_for_a_minute, 0,
         2);
     tcase_add_test(tc, a_refusing_firewall_fences_only_once);
-    tcase_add_loop_test(
-        tc, an_eligible_replica_takes_over_if_the_leader_has_just_dropped_its_followers,
-        0, 2);
+    tcase_add_test(tc, a_replica_that_is_only_eligible_does_not_replace_a_live_leader);
+    tcase_add_loop_test(tc, a_leader_cannot_drop_followers_that_are_about_to_report_it, 0,
+                        3);
     tcase_add_loop_test(tc, only_the_reports_of_a_partitions_replicas_move_its_leader, 0,
                         2);
     tcase_add_test(
