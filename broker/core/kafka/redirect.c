@@ -28,18 +28,15 @@ static bool redirect_lacks_all_topics(const struct kafka_metadata_response *a)
 /* Coordinators' errors are sent: clients follow them with FindCoordinator. */
 static bool redirect_replaces_answer(const struct kafka_call *c, const void *answer)
 {
-    const bool closes_consumers = lease_must_redirect_after(c->node, GRACE_CONSUMER);
+    const bool is_late = lease_must_redirect_after(c->node, GRACE_CLIENT);
 
     switch (c->api->key) {
     case KAFKA_METADATA: return redirect_lacks_all_topics(answer);
-    case KAFKA_PRODUCE:
-        return lease_must_redirect_after(c->node, GRACE_PRODUCER) &&
-               HAS_PARTITION_ERROR(produce, answer);
-    case KAFKA_FETCH: return closes_consumers && HAS_PARTITION_ERROR(fetch, answer);
-    case KAFKA_LIST_OFFSETS:
-        return closes_consumers && HAS_PARTITION_ERROR(list_offsets, answer);
+    case KAFKA_PRODUCE: return is_late && HAS_PARTITION_ERROR(produce, answer);
+    case KAFKA_FETCH: return is_late && HAS_PARTITION_ERROR(fetch, answer);
+    case KAFKA_LIST_OFFSETS: return is_late && HAS_PARTITION_ERROR(list_offsets, answer);
     case KAFKA_OFFSET_FOR_LEADER_EPOCH:
-        return closes_consumers && HAS_PARTITION_ERROR(offset_for_leader_epoch, answer);
+        return is_late && HAS_PARTITION_ERROR(offset_for_leader_epoch, answer);
     case KAFKA_INIT_PRODUCER_ID:
         return ((const struct kafka_init_producer_id_response *)answer)->error != 0;
     default: return c->api->key == KAFKA_FIND_COORDINATOR;

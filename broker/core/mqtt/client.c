@@ -357,7 +357,7 @@ static enum lease_grace mqtt_client_grace(const struct mqtt_client *c)
 {
     return c->session.expiry_s == 0 && c->subscriber.subscriptions.count > 0
                ? GRACE_CLEAN_SUBSCRIBER
-               : GRACE_PRODUCER;
+               : GRACE_CLIENT;
 }
 
 void mqtt_client_tick(struct mqtt_client *c, bool has_new_metadata)

@@ -40,8 +40,7 @@ bool lease_must_redirect(const struct node *n);
  * closed only this much later (ms), unless the metadata cannot be stored. */
 enum lease_grace {
     GRACE_NONE = 0,
-    GRACE_CONSUMER = 1200,
-    GRACE_PRODUCER = 5000,
+    GRACE_CLIENT = 5000,
     GRACE_CLEAN_SUBSCRIBER = 30000,
 };
 bool lease_must_redirect_after(const struct node *n, enum lease_grace grace);

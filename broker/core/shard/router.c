@@ -193,7 +193,7 @@ bool route_may_retry(struct request *client, enum status status, int64_t deadlin
 {
     return status_is_retriable(status) && !client->node->stopping &&
            !lease_must_redirect_after(client->node,
-                                      client->is_patient ? GRACE_PRODUCER : GRACE_NONE) &&
+                                      client->is_patient ? GRACE_CLIENT : GRACE_NONE) &&
            !request_is_abandoned(client) &&
            client->node->now.mono_ms + ROUTE_RETRY_MS < deadline_ms;
 }

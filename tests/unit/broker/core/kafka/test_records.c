@@ -571,10 +571,10 @@ START_TEST(an_isolated_broker_sends_clients_away_once_it_has_nothing_to_deliver)
     fake_wire_run(w);
     produce_to("t", 0, 1, 0);
     hear();
-    lose_controller(expired_ms + GRACE_CONSUMER);
+    lose_controller(expired_ms + GRACE_CLIENT);
     fetch(11, &(struct ask){.max_bytes = 1000}, 1, 0, 1000);
     ck_assert(!was_sent_away());
-    lose_controller(expired_ms + GRACE_CONSUMER);
+    lose_controller(expired_ms + GRACE_CLIENT);
     list(4, &earliest, 1);
     ck_assert(!was_sent_away());
 
@@ -583,13 +583,13 @@ START_TEST(an_isolated_broker_sends_clients_away_once_it_has_nothing_to_deliver)
                      .topic = "t", .offsets = {1}, .count = 1, .max_bytes = 1000});
     fake_wire_run(w);
     ck_assert(is_isolated == (strstr(fake_wire_said(w), "NOT_LEADER") != NULL));
-    lose_controller(expired_ms + GRACE_CONSUMER);
+    lose_controller(expired_ms + GRACE_CLIENT);
     fetch(11, &(struct ask){.offset = 1, .max_bytes = 1000}, 1, 0, 1000);
     ck_assert(is_isolated == was_sent_away());
-    lose_controller(expired_ms + GRACE_CONSUMER);
+    lose_controller(expired_ms + GRACE_CLIENT);
     list(4, &latest, 1);
     ck_assert(is_isolated == was_sent_away());
-    lose_controller(expired_ms + GRACE_PRODUCER);
+    lose_controller(expired_ms + GRACE_CLIENT);
     produce_to("t", 0, 1, 0);
     ck_assert(is_isolated == was_sent_away());
     lose_controller(expired_ms);
