@@ -276,6 +276,9 @@ static void http_on_page(struct ask *a)
         http_check_page(h, page);
     CHECK(cursor != NULL && strlen(cursor) < sizeof h->cursor);
     snprintf(h->cursor, sizeof h->cursor, "%s", cursor);
+    /* With little memory a page has few records, and the run has a deadline. */
+    if (t->resting && json_array_size(json_object_get(page, "records")) > 0)
+        world_set(t->world, &h->get.timer, t->world->now + MILLISECOND);
     json_decref(page);
     /* During a pause, a new leader's log can grow beyond the cursor. */
     if (!t->resting && chance_one_in(&h->client.random, 20))
