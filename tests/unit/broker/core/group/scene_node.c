@@ -6,6 +6,11 @@
 
 #include <stdlib.h>
 
+void node_call(struct node *n, struct peer_call *c)
+{
+    abort();
+}
+
 void node_call_for_client(struct node *n, struct peer_call *c)
 {
     abort();

@@ -53,6 +53,8 @@ START_TEST(a_broker_in_conflict_keeps_its_log_and_takes_no_further_part)
     int64_t end;
 
     history_lead();
+    while (scripted_asked(s, RPC_QUORUM_FETCH) != NULL) /* from its search for a leader */
+        scripted_reply(s, RPC_QUORUM_FETCH, &a.base, no_bytes);
     end = log_end(quorum_log(s->quorum));
     scripted_follow(s, 2, 9);
     ck_assert_int_eq(quorum_accepted_leader(s->quorum, &at), -1);

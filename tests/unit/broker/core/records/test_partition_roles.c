@@ -83,7 +83,7 @@ START_TEST(each_end_of_leadership_gives_waiters_its_own_status)
         partition_stop(p);
     ck_assert_int_eq(outcomes[0], expected[_i]);
     ck_assert_int_eq(outcomes[1], _i == 3 ? STATUS_AGAIN : expected[_i]);
-    ck_assert_uint_eq(wakeups, _i < 2 ? 2 : 0);
+    ck_assert_uint_eq(wakeups, _i < 2 ? 2 : _i == 2 ? 1 : 0); /* 1: only the consumer */
 }
 END_TEST
 

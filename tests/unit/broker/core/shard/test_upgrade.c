@@ -22,12 +22,34 @@ static const char *ask_as(int32_t peer, enum rpc_api api, const ProtobufCMessage
     return fake_wire_said(w);
 }
 
+static struct peer_call *unanswered_poll;
+
+static void keep_poll(void *ctx, struct peer_call *c)
+{
+    ck_assert(unanswered_poll == NULL && c->api == RPC_PEER_WATCH);
+    unanswered_poll = c;
+}
+
+static bool close_poll(void *ctx)
+{
+    struct peer_call *c = unanswered_poll;
+
+    if (c == NULL)
+        return false;
+    unanswered_poll = NULL;
+    c->status = STATUS_CLOSED;
+    c->done(c);
+    return true;
+}
+
 /* The cluster has level 2, and broker 2 of that level has registered. */
 static void begin(void)
 {
     Leat__RegisterBrokerRequest q = LEAT__REGISTER_BROKER_REQUEST__INIT;
 
-    w = fake_wire_new(1);
+    w = fake_wire_new_at(
+        1, &(struct fake_wire_place){
+               .node_id = 1, .rack = "", .call = keep_poll, .hang_up = close_poll});
     fake_wire_run(w);
     node = fake_wire_node(w, 0);
     node->image->level = node->quorum->level = 2;
