@@ -10,6 +10,8 @@
 #include <stdlib.h>
 
 enum { FAILOVER_MS = 500 };
+/* Failing polls must be reported before replica.lag.time.max.ms drops the follower. */
+enum { POLL_WAIT_MAX_MS = 500 };
 
 /* One registration of an active broker, at one address. */
 struct watched_peer {
@@ -37,7 +39,8 @@ struct peer_watch {
     void (*on_change)(struct node *n);
     struct map peers; /* struct watched_peer, by call.to */
     LIST_HEAD(, held_poll) held;
-    int64_t wait_ms; /* of a poll: a quarter of a session */
+    int64_t session_ms;
+    int64_t wait_ms; /* of a poll */
     struct failover failover;
     bool is_stopped;
 };
@@ -47,11 +50,12 @@ static struct bytes peer_key(const int32_t *node_id)
     return (struct bytes){(const uint8_t *)node_id, sizeof *node_id};
 }
 
-/* A poll times out one wait after its answer was due. Three more make a session, so a
- * pause that does not fence a broker does not make it unreachable either. */
+/* An answer is a session overdue: a poll times out one wait after it was due. So a pause
+ * that does not fence a broker does not make it unreachable either. */
 static bool peer_is_unreachable(const struct watched_peer *p)
 {
-    return p->failed_ms <= p->watch->node->now.mono_ms - 3 * p->watch->wait_ms;
+    return p->failed_ms <=
+           p->watch->node->now.mono_ms + p->watch->wait_ms - p->watch->session_ms;
 }
 
 static bool peer_is_confirmed(const struct watched_peer *p)
@@ -120,12 +124,14 @@ static void peer_send_poll(struct node *n, struct timer *t)
         q.max_wait_ms = (int32_t)p->watch->wait_ms;
     p->answer_due_ms = n->now.mono_ms + q.max_wait_ms;
     p->is_calling = true;
-    p->call = (struct peer_call){.to = p->call.to,
-                                 .at = p->call.at,
-                                 .api = RPC_PEER_WATCH,
-                                 .header = &q.base,
-                                 .timeout_ms = 2 * p->watch->wait_ms,
-                                 .done = peer_on_poll_done};
+    p->call =
+        (struct peer_call){.to = p->call.to,
+                           .at = p->call.at,
+                           .api = RPC_PEER_WATCH,
+                           .header = &q.base,
+                           .timeout_ms = q.max_wait_ms > 0 ? 2 * p->watch->wait_ms
+                                                           : p->watch->session_ms / 2,
+                           .done = peer_on_poll_done};
     node_call(n, &p->call);
 }
 
@@ -241,7 +247,9 @@ struct peer_watch *peer_watch_new(struct node *n, void (*on_change)(struct node 
 
     w->node = n;
     w->on_change = on_change;
-    w->wait_ms = config_number(n->o.config, CONFIG_BROKER_SESSION) / 4;
+    w->session_ms = config_number(n->o.config, CONFIG_BROKER_SESSION);
+    w->wait_ms =
+        w->session_ms / 4 < POLL_WAIT_MAX_MS ? w->session_ms / 4 : POLL_WAIT_MAX_MS;
     return w;
 }
 

@@ -5,6 +5,7 @@
 #include "broker/core/cluster/controller.h"
 #include "broker/core/cluster/findings.h"
 #include "broker/core/metadata/image.h"
+#include "broker/core/settings/config.h"
 #include "broker/core/shard/node_state.h"
 #include "tests/support/suite.h"
 #include "tests/unit/broker/core/replication/fleet.h"
@@ -299,6 +300,31 @@ START_TEST(after_a_cut_in_both_directions_the_larger_side_leads)
 }
 END_TEST
 
+static void use_long_session(struct node_options *o)
+{
+    char why[160];
+
+    ck_assert(!config_set((struct config *)(uintptr_t)o->config,
+                          bytes_of("broker.session.timeout.ms"), "9s", CONFIG_FROM_FILE,
+                          why));
+}
+
+START_TEST(with_a_long_session_the_followers_stay_in_sync_until_the_hand_over)
+{
+    cluster_end();
+    fleet_adjust = use_long_session;
+    cluster_begin();
+    fleet_adjust = NULL;
+    fleet_pass_in_steps(f, 20000, STEP_MS);
+    firewall =
+        (struct firewall){.polls = STATUS_UNREACHABLE, .others = STATUS_UNREACHABLE};
+    fleet_produce(f, 2, "t", 1);
+    assert_metadata_stays_for(8000);
+    fleet_pass_in_steps(f, 2000, STEP_MS);
+    ck_assert_int_eq(partition_now()->leader, 3);
+}
+END_TEST
+
 START_TEST(an_older_release_is_reachable_and_polled_at_the_usual_rate)
 {
     firewall.polls = STATUS_UNKNOWN_API;
@@ -332,5 +358,7 @@ void add_tests(TCase *tc)
         tc, a_restarted_broker_is_a_problem_until_reached_and_leads_a_minute_later);
     tcase_add_test(tc, a_broker_that_was_cut_off_moves_no_leader_while_it_connects_again);
     tcase_add_loop_test(tc, after_a_cut_in_both_directions_the_larger_side_leads, 0, 5);
+    tcase_add_test(tc,
+                   with_a_long_session_the_followers_stay_in_sync_until_the_hand_over);
     tcase_add_test(tc, an_older_release_is_reachable_and_polled_at_the_usual_rate);
 }
