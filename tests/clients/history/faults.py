@@ -148,12 +148,14 @@ class Faults:
             self.await_failover(node)
 
     def cut_one_link(self) -> None:
-        """The third broker still reaches both."""
+        """The third broker still reaches both, and takes over unless one of them is fenced."""
         with self.fault() as node:
             peer, third = self.random.sample(self.peers(node), 2)
             with self.links_cut([(node, peer)]):
-                self.await_partitions([third], lambda rows: any(len(r["isr"]) < 3 for r in rows),
-                                      "a replica out of sync")
+                self.await_partitions(
+                    [third], lambda rows: any(len(r["isr"]) < 3 for r in rows)
+                    or all(r["leader_id"] == third.id for r in rows),
+                    "a replica out of sync, or the third broker leading all partitions")
                 self.workload.await_writes(self.workload.with_role("plain"))
 
     def kill_producers(self) -> None:
