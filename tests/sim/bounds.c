@@ -8,6 +8,7 @@
 #include "tests/sim/client.h"
 
 #include <inttypes.h>
+#include <string.h>
 
 /* Requests that a broker has at a time from each party besides batches: long polls,
  * heartbeats, and those that somebody gave up and it does not know of yet. */
@@ -137,6 +138,10 @@ static void bounds_judge_isolated(struct oracle *o, const struct sim_broker *b)
         struct request *r = door_request_older_than(
             &b->shards[i].door, sim_broker_now(b).mono_ms - ISOLATED_WAIT_MS);
 
+        /* A page asks one leader, and then the others. */
+        if (r != NULL && strcmp(net_name_of(r), "GET") == 0)
+            r = door_request_older_than(&b->shards[i].door, sim_broker_now(b).mono_ms -
+                                                                2LL * ISOLATED_WAIT_MS);
         if (r != NULL)
             oracle_violation(
                 o, "L10",
