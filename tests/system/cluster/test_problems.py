@@ -53,7 +53,9 @@ class Problems(ClusterTest):
         )
 
         second.kill()
-        until(lambda: ("broker_unreachable", f"broker {second.id}") in problems(cluster))
+        expected = {("broker_unreachable", f"broker {second.id}"),
+                    ("no_controller", "metadata quorum")}
+        until(lambda: expected <= problems(cluster).keys())
         self.assertEqual(
             problems(cluster)["no_controller", "metadata quorum"]["severity"], "unavailable"
         )
