@@ -40,7 +40,7 @@ bool node_knows(const struct node *n);
  * broker became ready. Stays true. `why` is for while it is ready. */
 bool node_has_caught_up(const struct node *n, char why[static 160]);
 
-/* Shard 0: the data directory has seen no election and holds no metadata or other log. */
+/* Shard 0: the data directory has seen no election and holds no metadata or topic. */
 bool node_is_unused(const struct node *n);
 
 /* Shard 0: that one has not answered for a session. Never shard 0 itself. */

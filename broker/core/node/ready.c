@@ -7,6 +7,7 @@
 #include "broker/core/node/inner.h"
 #include "broker/core/quorum/contact.h"
 #include "broker/core/shard/lease.h"
+#include "storage/segment/paths.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -111,10 +112,14 @@ void node_look_behind(struct node *n)
 bool node_is_unused(const struct node *n)
 {
     struct log_id *ids;
-    const size_t logs = store_list_unopened(n->store, &ids);
+    const size_t count = store_list_unopened(n->store, &ids);
+    bool has_topics = false;
 
+    for (size_t i = 0; i < count; i++)
+        has_topics |= !log_id_is_internal(&ids[i]);
     free(ids);
-    return logs == 0 && quorum_epoch(n->quorum) == 0 && quorum_opened_end(n->quorum) == 0;
+    return !has_topics && quorum_epoch(n->quorum) == 0 &&
+           quorum_opened_end(n->quorum) == 0;
 }
 
 bool node_has_caught_up(const struct node *n, char why[static 160])
