@@ -138,6 +138,12 @@ static void bounds_judge_isolated(struct oracle *o, const struct sim_broker *b)
         struct request *r = door_request_older_than(
             &b->shards[i].door, sim_broker_now(b).mono_ms - ISOLATED_WAIT_MS);
 
+        /* The gateway retries during the grace period. */
+        if (r != NULL &&
+            (strcmp(net_name_of(r), "GET") == 0 || strcmp(net_name_of(r), "POST") == 0) &&
+            b->world->now - b->contact_at <
+                (ISOLATED_MS + GRACE_CLIENT + 2 * ISOLATED_WAIT_MS) * MILLISECOND)
+            continue;
         /* A page asks one leader, and then the others. */
         if (r != NULL && strcmp(net_name_of(r), "GET") == 0)
             r = door_request_older_than(&b->shards[i].door, sim_broker_now(b).mono_ms -

@@ -206,8 +206,7 @@ void mqtt_store_start(struct mqtt_store *s)
 {
     struct topic_publish *t;
 
-    s->call->carrier->is_patient = true; /* a failure closes the connection */
-    s->planning = s->running = 1;        /* so that nothing ends inside the loop */
+    s->planning = s->running = 1; /* so that nothing ends inside the loop */
     for (size_t i = 0; i < s->count; i++)
         if (s->items[i].topic.len > 0)
             mqtt_store_topic(s, s->items[i].topic)->count++;

@@ -5,7 +5,7 @@
  *
  *   native  metadata names no controller, so libleat asks another broker
  *   Kafka   retriable errors, then the connection is closed (kafka/redirect.c)
- *   HTTP    503 without retries (route_may_retry); streams end
+ *   HTTP    retries (route_may_retry), then 503; streams end
  *   MQTT    new clients are refused, then connected ones closed
  *
  * The broker cannot tell its own isolation from the loss of the quorum. So it still

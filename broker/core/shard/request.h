@@ -49,7 +49,7 @@ struct request {
     const struct acl_client *who;
     bool is_encrypted; /* nobody on the way can read it */
     int32_t peer;    /* the broker at the other end, which has proved it; -1: a client */
-    bool is_patient; /* may wait for a better answer: node/early.c, route_may_retry */
+    bool is_patient; /* of a Kafka client; may wait for a better answer (node/early.c) */
     bool is_direct;  /* about a group, and not to be forwarded to its coordinator */
     bool is_forwarded; /* by another broker, whose audit log has it */
     struct instant arrived;

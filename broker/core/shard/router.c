@@ -192,8 +192,7 @@ enum status route_result(const struct route *r, struct arena *arena,
 bool route_may_retry(struct request *client, enum status status, int64_t deadline_ms)
 {
     return status_is_retriable(status) && !client->node->stopping &&
-           !lease_must_redirect_after(client->node,
-                                      client->is_patient ? GRACE_CLIENT : GRACE_NONE) &&
+           !lease_must_redirect_after(client->node, GRACE_CLIENT) &&
            !request_is_abandoned(client) &&
            client->node->now.mono_ms + ROUTE_RETRY_MS < deadline_ms;
 }
