@@ -241,7 +241,8 @@ class UncleanElection(ClusterTest):
         deposed.resume()
         for client in clients:
             page = json.load(client.connection.getresponse())
-            if time.monotonic() - paused > REDIRECT_S and page.get("error") == "LEADER_NOT_AVAILABLE":
+            is_late = time.monotonic() - paused > REDIRECT_S
+            if is_late and page.get("error") == "LEADER_NOT_AVAILABLE":
                 continue
             self.assertEqual(page.get("rewound"), [], page)
             self.assertEqual([record["value"] for record in page["records"]], new[5:])
