@@ -4,6 +4,7 @@
  */
 #include "broker/core/cluster/controller.h"
 #include "broker/core/cluster/findings.h"
+#include "broker/core/cluster/peer_watch.h"
 #include "broker/core/metadata/image.h"
 #include "broker/core/settings/config.h"
 #include "broker/core/shard/node_state.h"
@@ -325,6 +326,30 @@ START_TEST(with_a_long_session_the_followers_stay_in_sync_until_the_hand_over)
 }
 END_TEST
 
+static void poll_on_answer(struct request *r)
+{
+    arena_release(&r->arena);
+}
+
+START_TEST(a_poll_that_arrives_after_the_stop_is_refused)
+{
+    const Leat__PeerWatchRequest q = LEAT__PEER_WATCH_REQUEST__INIT;
+    struct peer_watch *w = peer_watch_new(controller_node(), NULL);
+    struct request r = {.row = rpc_api_row(RPC_PEER_WATCH),
+                        .header = &q.base,
+                        .node = controller_node(),
+                        .peer = 2,
+                        .finished = poll_on_answer};
+
+    arena_init(&r.arena, 0);
+    peer_watch_stop(w);
+    peer_watch_serve(w, &r);
+    fleet_pass_ms(f, 1);
+    ck_assert_int_eq(r.status, STATUS_SHUTTING_DOWN);
+    peer_watch_free(w);
+}
+END_TEST
+
 START_TEST(an_older_release_is_reachable_and_polled_at_the_usual_rate)
 {
     firewall.polls = STATUS_UNKNOWN_API;
@@ -360,5 +385,6 @@ void add_tests(TCase *tc)
     tcase_add_loop_test(tc, after_a_cut_in_both_directions_the_larger_side_leads, 0, 5);
     tcase_add_test(tc,
                    with_a_long_session_the_followers_stay_in_sync_until_the_hand_over);
+    tcase_add_test(tc, a_poll_that_arrives_after_the_stop_is_refused);
     tcase_add_test(tc, an_older_release_is_reachable_and_polled_at_the_usual_rate);
 }
