@@ -303,11 +303,14 @@ static void look_for_consumer(struct node *n, const struct fetch *f,
     if (part->offset >= part->upto && p->in_sync_count < p->min_in_sync &&
         !fetch_is_for_repair(f))
         part->status = partition_settled(p);
-    /* The consumer would wait here while a new leader has more. */
-    if (part->offset >= part->upto && lease_must_redirect(n) &&
-        !lease_may_answer_for(n, p->topic_id, p->number) && !fetch_is_for_repair(f))
+    /* Without the lease a new leader may have more, and the consumer would take this
+     * watermark for the end. The fetch waits for the lease. A broker that redirects its
+     * clients serves the committed records, and refuses only a fetch at their end. */
+    if (!lease_may_answer_for(n, p->topic_id, p->number) && !fetch_is_for_repair(f) &&
+        (part->offset >= part->upto || !lease_must_redirect(n)))
         part->status = STATUS_NOT_LEADER;
-    part->is_unsettled = part->status == STATUS_OFFSET_NOT_AVAILABLE;
+    part->is_unsettled = part->status == STATUS_OFFSET_NOT_AVAILABLE ||
+                         (part->status == STATUS_NOT_LEADER && !lease_must_redirect(n));
     part->preferred_replica = nearer(n, f, part, p);
 }
 

@@ -19,7 +19,7 @@ enum { LEASE_PERCENT = 90 }; /* of broker.session.timeout.ms */
 bool lease_has_joined(const struct node *n);
 
 /* 2. It may answer as a leader or coordinator: the lease holds, and its metadata has not
- * stalled. Committed records are served without that. */
+ * stalled. Without that, committed records are served only while it must redirect. */
 bool lease_may_answer(const struct node *n);
 /* The same for one existing partition. No other broker takes over from an only replica,
  * so that needs only the heartbeats. */

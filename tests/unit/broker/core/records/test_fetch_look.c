@@ -210,6 +210,17 @@ START_TEST(a_leader_that_may_not_know_the_end_says_so_only_there)
 }
 END_TEST
 
+/* It was paused, reaches the controller again, and has not yet learned who leads. */
+START_TEST(a_consumer_waits_for_a_lease_that_may_be_renewed)
+{
+    scene.node.view.leads_until_ms = 0;
+    ck_assert_int_eq(look_as_consumer(9 + _i, 0), STATUS_NOT_LEADER);
+    ck_assert(part.is_unsettled);
+    scene.node.view.leads_until_ms = INT64_MAX;
+    ck_assert_int_eq(look_as_consumer(9 + _i, 0), STATUS_OK);
+}
+END_TEST
+
 START_TEST(a_leader_without_a_lease_calls_no_offset_too_high)
 {
     ck_assert_int_eq(look_as_consumer(13, 0), STATUS_OFFSET_OUT_OF_RANGE);
@@ -225,8 +236,10 @@ START_TEST(a_leader_without_a_lease_calls_no_epoch_too_high)
     scene.node.view.leads_until_ms = 0;
     ck_assert_int_eq(look_as_consumer(13, 0), STATUS_NOT_LEADER);
     ck_assert_int_eq(look_as_consumer(13, 6), STATUS_NOT_LEADER);
-    ck_assert_int_eq(look_as_consumer(12, 0), STATUS_OK);
+    ck_assert_int_eq(look_as_consumer(12, 0), STATUS_NOT_LEADER);
+    ck_assert(!part.is_beyond);
     ck_assert_int_eq(look_as_consumer(12, 99), STATUS_NOT_LEADER);
+    ck_assert(part.is_beyond);
     scene.node.view.leads_until_ms = INT64_MAX;
     ck_assert_int_eq(look_as_consumer(12, 99), STATUS_OK);
     ck_assert(part.diverges);
@@ -246,6 +259,7 @@ void add_tests(TCase *tc)
                    a_replica_is_told_of_compaction_and_gets_producers_within_the_budget);
     tcase_add_test(tc, a_replica_needs_an_assignment_and_the_current_leader);
     tcase_add_test(tc, a_waiting_fetch_is_evidence_only_once);
+    tcase_add_loop_test(tc, a_consumer_waits_for_a_lease_that_may_be_renewed, 0, 2);
     tcase_add_test(tc, a_leader_without_a_lease_calls_no_offset_too_high);
     tcase_add_test(tc, a_leader_without_a_lease_calls_no_epoch_too_high);
     tcase_add_test(tc,
