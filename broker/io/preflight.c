@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "broker/io/preflight.h"
 
-#include "broker/core/mqtt/rules.h"
+#include "broker/core/mqtt/packets/rules.h"
 #include "broker/io/gateway/http_access.h"
 #include "broker/core/settings/listeners.h"
 #include "broker/io/net/certificates.h"

@@ -3,11 +3,11 @@
  * MQTT packets of both versions. What is accepted has a valid topic and the headers that
  * it may have, and is routed by the rules. The same bytes are also tried as the rules.
  */
-#include "broker/core/mqtt/filter.h"
-#include "broker/core/mqtt/packet.h"
-#include "broker/core/mqtt/record.h"
-#include "broker/core/mqtt/rules.h"
-#include "broker/core/mqtt/trie.h"
+#include "broker/core/mqtt/packets/filter.h"
+#include "broker/core/mqtt/packets/packet.h"
+#include "broker/core/mqtt/packets/record.h"
+#include "broker/core/mqtt/packets/rules.h"
+#include "broker/core/mqtt/delivery/trie.h"
 #include "proto/base/check.h"
 #include "proto/base/memory.h"
 #include "tests/fuzz/fuzz.h"

@@ -3,7 +3,7 @@
 
 #include "broker/core/coordinator/internal_topic.h"
 #include "broker/core/metadata/image.h"
-#include "broker/core/mqtt/packet.h"
+#include "broker/core/mqtt/packets/packet.h"
 #include "broker/core/settings/levels.h"
 #include "proto/base/check.h"
 #include "proto/base/memory.h"

@@ -7,7 +7,7 @@
  * and is freed some time after mqtt_client_detach. */
 #pragma once
 
-#include "broker/core/mqtt/packet.h"
+#include "broker/core/mqtt/packets/packet.h"
 #include "broker/core/shard/request.h"
 
 struct mqtt_client;

@@ -4,8 +4,8 @@
 #pragma once
 
 #include "broker/core/mqtt/client.h"
-#include "broker/core/mqtt/hub.h"
-#include "broker/core/mqtt/rules.h"
+#include "broker/core/mqtt/delivery/hub.h"
+#include "broker/core/mqtt/packets/rules.h"
 
 enum {
     MQTT_PATIENCE_MS = PUBLISH_TIMEOUT_MS

@@ -5,7 +5,7 @@
 #pragma once
 
 #include "broker/core/mqtt/job.h"
-#include "broker/core/mqtt/trie.h"
+#include "broker/core/mqtt/delivery/trie.h"
 
 struct mqtt_client;
 

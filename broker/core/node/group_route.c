@@ -2,7 +2,7 @@
 #include "broker/core/node/group_route.h"
 
 #include "broker/core/group/coordinator.h"
-#include "broker/core/mqtt/coordinator.h"
+#include "broker/core/mqtt/sessions/coordinator.h"
 #include "broker/core/node/inner.h"
 #include "broker/core/shard/lease.h"
 #include "broker/core/shard/permit.h"

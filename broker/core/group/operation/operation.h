@@ -10,7 +10,7 @@
 #include "broker/core/group/operation/coordinator_options.h"
 #include "broker/core/group/operation/usage.h"
 #include "broker/core/group/state/decide.h"
-#include "broker/core/mqtt/coordinator.h"
+#include "broker/core/mqtt/sessions/coordinator.h"
 #include "broker/core/records/offsets.h"
 #include "broker/core/settings/machine_limits.h"
 #include "broker/core/transaction/coordinator.h"

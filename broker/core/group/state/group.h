@@ -17,7 +17,7 @@
 #include "broker/core/group/state/split.h"
 #include "broker/core/group/state/topic_names.h"
 #include "broker/core/group/state/unrest.h"
-#include "broker/core/mqtt/table.h"
+#include "broker/core/mqtt/sessions/table.h"
 #include "proto/base/heap.h"
 #include "proto/base/map.h"
 #include "storage/segment/epochs.h"

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "broker/core/mqtt/coordinator.h"
+#include "broker/core/mqtt/sessions/coordinator.h"
 #include "tests/unit/broker/core/group/scene_classic.h"
 
 #include "broker/core/metadata/image.h"

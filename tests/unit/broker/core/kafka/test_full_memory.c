@@ -2,7 +2,7 @@
  *
  * What a node refuses as its memory budget fills. The limit is 32 MiB, of which clients
  * and stored state may take 12. */
-#include "broker/core/mqtt/coordinator_inner.h"
+#include "broker/core/mqtt/sessions/coordinator_inner.h"
 #include "broker/core/shard/memory_account.h"
 #include "broker/core/shard/metrics.h"
 #include "broker/core/shard/node_state.h"

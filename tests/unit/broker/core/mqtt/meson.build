@@ -1,8 +1,15 @@
-foreach name : ['filter', 'packet_read', 'packet_write', 'record', 'rules', 'table']
+foreach name : [
+  'packets/test_filter',
+  'packets/test_packet_read',
+  'packets/test_packet_write',
+  'packets/test_record',
+  'packets/test_rules',
+  'sessions/test_table',
+]
   unit_tests += {
-    'broker/core/mqtt/test_' + name + '.c': executable(
-      'test_' + name,
-      'test_' + name + '.c',
+    'broker/core/mqtt/' + name + '.c': executable(
+      name.split('/')[-1],
+      name + '.c',
       kwargs: pure,
     ),
   }
@@ -17,21 +24,21 @@ mqtt_cluster = static_library(
   kwargs: pure,
 )
 foreach name, wraps : {
-  'admissions': [],
-  'client': [],
-  'delivery_memory': [],
-  'hub': '-Wl,--wrap=gateway_payload,--wrap=iterate_begin,--wrap=restore_has_marked',
-  'inbox': [],
-  'outbox': [],
-  'ownership': [],
-  'requests': '-Wl,--wrap=arena_lift',
-  'retained': '-Wl,--wrap=mqtt_record_pack',
-  'subscriber': [],
+  'retained/test_admissions': [],
+  'test_client': [],
+  'delivery/test_delivery_memory': [],
+  'delivery/test_hub': '-Wl,--wrap=gateway_payload,--wrap=iterate_begin,--wrap=restore_has_marked',
+  'publishing/test_inbox': [],
+  'delivery/test_outbox': [],
+  'sessions/test_ownership': [],
+  'test_requests': '-Wl,--wrap=arena_lift',
+  'retained/test_retained': '-Wl,--wrap=mqtt_record_pack',
+  'delivery/test_subscriber': [],
 }
   unit_tests += {
-    'broker/core/mqtt/test_' + name + '.c': executable(
-      'test_' + name,
-      'test_' + name + '.c',
+    'broker/core/mqtt/' + name + '.c': executable(
+      name.split('/')[-1],
+      name + '.c',
       link_args: wraps,
       kwargs: fake_storage + {'link_with': [mqtt_cluster, fleet, fake_node]},
     ),

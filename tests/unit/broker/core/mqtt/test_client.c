@@ -2,7 +2,7 @@
  *
  * How a connection begins and ends. */
 #include "broker/core/metadata/image.h"
-#include "broker/core/mqtt/coordinator.h"
+#include "broker/core/mqtt/sessions/coordinator.h"
 #include "broker/core/mqtt/shard.h"
 #include "broker/core/settings/levels.h"
 #include "tests/unit/broker/core/mqtt/cluster.h"

@@ -41,7 +41,7 @@ static const char *answer_with_least_memory(int32_t broker, struct call c,
 
 static void requests_setup(void)
 {
-    thresholds_set("broker/core/mqtt/listing.c", "SESSION_PAGE_BYTES", 256);
+    thresholds_set("broker/core/mqtt/sessions/listing.c", "SESSION_PAGE_BYTES", 256);
     cluster_setup();
 }
 

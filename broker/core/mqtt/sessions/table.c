@@ -1,0 +1,308 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "broker/core/mqtt/sessions/table.h"
+
+#include "proto/base/check.h"
+#include "proto/base/memory.h"
+#include "proto/rpc/group.pb-c.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+enum { SESSION_BYTES = 640 }; /* unpacked, beyond its packed size */
+/* Of a message, beyond its content. Fixed, so that every release admits the same
+ * messages. */
+enum { RETAINED_BYTES = 88 };
+
+/* ---- sessions ---- */
+
+static void table_count_session(struct mqtt_table *t, const struct mqtt_session *s,
+                                size_t sign)
+{
+    t->persistent_count += sign * (s->state->expiry_s > 0);
+    t->offline_count += sign * (s->state->owner == NULL);
+    t->session_bytes += sign * (s->bytes + s->state->progress.len);
+}
+
+/* Leaves it without a state. */
+static void table_unlink_session(struct mqtt_table *t, struct mqtt_session *s)
+{
+    table_count_session(t, s, SIZE_MAX);
+    map_remove(&t->sessions, bytes_of(s->state->client_id));
+    leat__mqtt_session__free_unpacked(s->state, NULL);
+}
+
+static void table_remove_session(struct mqtt_table *t, struct mqtt_session *s)
+{
+    if (s == NULL)
+        return;
+    CHECK(s->job == NULL);
+    table_unlink_session(t, s);
+    heap_remove(&t->due, &s->due);
+    free(s);
+}
+
+/* Takes the state over. */
+static void table_put_session(struct mqtt_table *t, Leat__MqttSession *state)
+{
+    struct mqtt_session *s = map_get(&t->sessions, bytes_of(state->client_id));
+
+    if (s != NULL)
+        table_unlink_session(t, s);
+    else
+        s = must_zalloc(sizeof *s);
+    s->state = state;
+    s->bytes = SESSION_BYTES + rpc_packed_size(&state->base) - state->progress.len;
+    s->settled = SETTLED_NOTHING;
+    table_count_session(t, s, 1);
+    CHECK(map_put(&t->sessions, bytes_of(state->client_id), s));
+}
+
+static enum status table_swap_progress(struct mqtt_table *t,
+                                       Leat__MqttUpdateRequest *update)
+{
+    const struct mqtt_session *s = map_get(&t->sessions, bytes_of(update->client_id));
+    const ProtobufCBinaryData progress = update->progress;
+
+    if (s == NULL)
+        return STATUS_CORRUPT;
+    t->session_bytes += progress.len - s->state->progress.len;
+    update->progress = s->state->progress;
+    s->state->progress = progress;
+    s->state->number = update->number;
+    return STATUS_OK;
+}
+
+/* ---- retained messages ---- */
+
+struct mqtt_retained *mqtt_retained_new(const struct mqtt_content *content,
+                                        int32_t partition, int64_t offset,
+                                        struct mqtt_origin origin)
+{
+    struct mqtt_retained *m =
+        must_alloc(sizeof *m + mqtt_message_bytes(&content->message));
+
+    *m = (struct mqtt_retained){
+        .content = *content, .partition = partition, .offset = offset, .origin = origin};
+    mqtt_message_move(&m->content.message, m->bytes);
+    return m;
+}
+
+size_t mqtt_retained_cost(size_t message_bytes)
+{
+    return RETAINED_BYTES + message_bytes;
+}
+
+void mqtt_retained_to_wire(const struct mqtt_retained *m, Leat__MqttMessage *out)
+{
+    mqtt_content_to_wire(&m->content, out);
+    out->partition = m->partition;
+    out->offset = m->offset;
+    out->admitted_ms = m->origin.admitted_ms;
+    out->client_hash = m->origin.publisher.client_hash;
+    out->will_hash = m->origin.publisher.will_hash;
+}
+
+size_t mqtt_retained_seek(const struct mqtt_retained_topic *t, struct bytes name)
+{
+    size_t low = 0, high = t->count;
+
+    while (low < high)
+        if (bytes_compare(t->messages[(low + high) / 2]->content.message.topic, name) < 0)
+            low = (low + high) / 2 + 1;
+        else
+            high = (low + high) / 2;
+    return low;
+}
+
+struct mqtt_retained *mqtt_retained_find(const struct mqtt_retained_topic *t,
+                                         struct bytes name)
+{
+    const size_t at = t != NULL ? mqtt_retained_seek(t, name) : 0;
+    struct mqtt_retained *m = t != NULL && at < t->count ? t->messages[at] : NULL;
+
+    return m != NULL && bytes_equal(m->content.message.topic, name) ? m : NULL;
+}
+
+size_t mqtt_retained_cost_of(const struct mqtt_retained_topic *t, struct bytes name)
+{
+    const struct mqtt_retained *m = mqtt_retained_find(t, name);
+
+    return m != NULL ? mqtt_retained_cost(mqtt_message_bytes(&m->content.message)) : 0;
+}
+
+static void table_put_retained(struct mqtt_retained_topic *t, const Leat__MqttMessage *m)
+{
+    const struct mqtt_content content = mqtt_content_from_wire(m);
+    const size_t at = mqtt_retained_seek(t, content.message.topic),
+                 before = mqtt_retained_cost_of(t, content.message.topic);
+
+    if (before > 0) {
+        free(t->messages[at]);
+        t->bytes -= before;
+    }
+    if (before > 0 && m->payload.len == 0)
+        memmove((void *)(t->messages + at), (void *)(t->messages + at + 1),
+                (--t->count - at) * sizeof(void *));
+    if (m->payload.len == 0)
+        return;
+    if (before == 0 && t->count == t->capacity) {
+        t->capacity = t->capacity > 0 ? 2 * t->capacity : 16;
+        t->messages = (struct mqtt_retained **)must_realloc((void *)t->messages,
+                                                            t->capacity * sizeof(void *));
+    }
+    if (before == 0)
+        memmove((void *)(t->messages + at + 1), (void *)(t->messages + at),
+                (t->count++ - at) * sizeof(void *));
+    t->messages[at] = mqtt_retained_new(
+        &content, m->partition, m->offset,
+        (struct mqtt_origin){m->admitted_ms, {m->client_hash, m->will_hash}});
+    t->bytes += mqtt_retained_cost(mqtt_message_bytes(&content.message));
+}
+
+static void table_clear_topic(struct mqtt_retained_topic *t)
+{
+    while (t->count > 0)
+        free(t->messages[--t->count]);
+    t->bytes = t->offset_count = 0;
+}
+
+static enum status table_apply_retained(struct mqtt_table *table,
+                                        const Leat__MqttRetained *r)
+{
+    const Leat__MqttPosition *at = r->position;
+    struct mqtt_retained_topic *t;
+    struct uuid id;
+
+    if (at == NULL || !uuid_from(mqtt_bytes(at->topic_id), &id))
+        return STATUS_INVALID_RECORD;
+    if ((t = map_get(&table->topics, bytes_of(at->topic))) == NULL) {
+        t = must_zalloc(sizeof *t);
+        t->name = must_text(at->topic);
+        CHECK(map_put(&table->topics, bytes_of(t->name), t));
+    }
+    table->retained_count -= t->count;
+    table->retained_bytes -= t->bytes;
+    if (!uuid_equal(id, t->id))
+        table_clear_topic(t);
+    t->id = id;
+    if (at->n_offsets > 0) {
+        t->offset_count = at->n_offsets;
+        t->offsets = must_realloc(t->offsets, at->n_offsets * sizeof *t->offsets);
+        memcpy(t->offsets, at->offsets, at->n_offsets * sizeof *t->offsets);
+    }
+    for (size_t i = 0; i < r->n_messages; i++)
+        table_put_retained(t, r->messages[i]);
+    table->retained_count += t->count;
+    table->retained_bytes += t->bytes;
+    return STATUS_OK;
+}
+
+/* ---- the table ---- */
+
+enum status mqtt_table_apply(struct mqtt_table *t, struct bytes record)
+{
+    Leat__MqttRecord *r = leat__mqtt_record__unpack(NULL, record.len, record.data);
+    enum status st = STATUS_OK;
+
+    if (r == NULL)
+        return STATUS_INVALID_RECORD;
+    if (r->kind_case == LEAT__MQTT_RECORD__KIND_SESSION && r->session->client != NULL) {
+        table_put_session(t, r->session);
+        r->kind_case = LEAT__MQTT_RECORD__KIND__NOT_SET;
+    } else if (r->kind_case == LEAT__MQTT_RECORD__KIND_PROGRESS) {
+        st = table_swap_progress(t, r->progress);
+    } else if (r->kind_case == LEAT__MQTT_RECORD__KIND_REMOVE_SESSION) {
+        table_remove_session(t, map_get(&t->sessions, bytes_of(r->remove_session)));
+    } else if (r->kind_case == LEAT__MQTT_RECORD__KIND_RETAINED) {
+        st = table_apply_retained(t, r->retained);
+    } else {
+        st = r->base.n_unknown_fields > 0 ? STATUS_UNSUPPORTED_VERSION
+                                          : STATUS_INVALID_RECORD;
+    }
+    leat__mqtt_record__free_unpacked(r, NULL);
+    return st;
+}
+
+void mqtt_record_pack(const Leat__MqttRecord *r, struct writer *out)
+{
+    Leat__Group__Record outer = LEAT__GROUP__RECORD__INIT;
+    struct writer inner = writer_growing();
+
+    rpc_pack(&r->base, &inner);
+    outer.kind_case = LEAT__GROUP__RECORD__KIND_MQTT;
+    outer.mqtt = (ProtobufCBinaryData){inner.len, inner.data};
+    rpc_pack(&outer.base, out);
+    CHECK(!inner.failed && !out->failed);
+    writer_release(&inner);
+}
+
+static void table_emit(const Leat__MqttRecord *r,
+                       void (*emit)(void *to, struct bytes record), void *to)
+{
+    struct writer packed = writer_growing();
+
+    mqtt_record_pack(r, &packed);
+    emit(to, (struct bytes){packed.data, packed.len});
+    writer_release(&packed);
+}
+
+static void table_snapshot_topic(struct mqtt_retained_topic *t,
+                                 void (*emit)(void *to, struct bytes record), void *to)
+{
+    Leat__MqttRecord r = LEAT__MQTT_RECORD__INIT;
+    Leat__MqttRetained retained = LEAT__MQTT_RETAINED__INIT;
+    Leat__MqttPosition at = LEAT__MQTT_POSITION__INIT;
+    Leat__MqttMessage message, *messages = &message;
+
+    at.topic = t->name;
+    at.topic_id = (ProtobufCBinaryData){UUID_BYTES, t->id.id};
+    at.offsets = t->offsets;
+    at.n_offsets = t->offset_count;
+    retained.position = &at;
+    r.kind_case = LEAT__MQTT_RECORD__KIND_RETAINED;
+    r.retained = &retained;
+    table_emit(&r, emit, to);
+    at.n_offsets = 0;
+    retained.messages = &messages;
+    retained.n_messages = 1;
+    for (size_t i = 0; i < t->count; i++) {
+        mqtt_retained_to_wire(t->messages[i], &message);
+        table_emit(&r, emit, to);
+    }
+}
+
+void mqtt_table_snapshot(const struct mqtt_table *t,
+                         void (*emit)(void *to, struct bytes record), void *to)
+{
+    Leat__MqttRecord r = LEAT__MQTT_RECORD__INIT;
+    struct mqtt_retained_topic *topic;
+    const struct mqtt_session *s;
+
+    r.kind_case = LEAT__MQTT_RECORD__KIND_SESSION;
+    for (size_t i = 0; (s = map_next(&t->sessions, &i)) != NULL;) {
+        r.session = s->state;
+        table_emit(&r, emit, to);
+    }
+    for (size_t i = 0; (topic = map_next(&t->topics, &i)) != NULL;)
+        table_snapshot_topic(topic, emit, to);
+}
+
+void mqtt_table_release(struct mqtt_table *t)
+{
+    struct mqtt_retained_topic *topic;
+    struct mqtt_session *s;
+
+    for (size_t i = 0; (s = map_next(&t->sessions, &i)) != NULL;)
+        table_remove_session(t, s);
+    for (size_t i = 0; (topic = map_next(&t->topics, &i)) != NULL;) {
+        table_clear_topic(topic);
+        free((void *)topic->messages);
+        free(topic->offsets);
+        free(topic->name);
+        free(topic);
+    }
+    map_release(&t->sessions);
+    map_release(&t->topics);
+    heap_release(&t->due);
+    *t = (struct mqtt_table){0};
+}

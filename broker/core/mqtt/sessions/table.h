@@ -1,0 +1,82 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * The MQTT sessions and retained messages of one partition of __groups: the fold over its
+ * MqttRecords. */
+#pragma once
+
+#include "broker/core/mqtt/packets/record.h"
+
+struct mqtt_job;
+
+struct mqtt_session {
+    Leat__MqttSession *state;
+    size_t bytes;
+
+    /* The leader's (coordinator.c). */
+    struct heap_node due;
+    int64_t heard_ms;     /* mono: the last request of its owner, or the loss of it */
+    int64_t offline_ms;   /* mono: `since_ms` of an offline session */
+    struct mqtt_job *job; /* that settles an intent or publishes the will */
+    enum mqtt_settled {
+        SETTLED_NOTHING,
+        SETTLED_STORED,
+        SETTLED_NOT_STORED
+    } settled; /* by it */
+};
+
+/* Who published a retained message, and when. Zero unless that client has a will. */
+struct mqtt_origin {
+    int64_t admitted_ms; /* wall, of the coordinator */
+    struct mqtt_publisher publisher;
+};
+
+struct mqtt_retained {
+    struct mqtt_content content; /* an empty payload removes the message */
+    int32_t partition;
+    struct mqtt_publisher pending; /* the leader's: who was last admitted to replace it */
+    int64_t offset;
+    struct mqtt_origin origin;
+    uint8_t bytes[];
+};
+
+struct mqtt_retained_topic {
+    char *name;
+    struct uuid id;
+    int64_t *offsets; /* by partition: the records before them are applied */
+    size_t offset_count;
+    struct mqtt_retained **messages; /* sorted by name */
+    size_t count, capacity, bytes;
+};
+
+/* Zero is an empty one. */
+struct mqtt_table {
+    struct map sessions, topics; /* by client id, and by name */
+    struct heap due;
+    size_t persistent_count, offline_count, retained_count;
+    size_t session_bytes, retained_bytes;
+};
+
+/* No session has a job. */
+void mqtt_table_release(struct mqtt_table *t);
+/* Takes a packed MqttRecord; fails as machine_verbs.apply. */
+enum status mqtt_table_apply(struct mqtt_table *t, struct bytes record);
+/* Emits records of __groups. */
+void mqtt_table_snapshot(const struct mqtt_table *t,
+                         void (*emit)(void *to, struct bytes record), void *to);
+/* Appends `r` as a record of __groups. */
+void mqtt_record_pack(const Leat__MqttRecord *r, struct writer *out);
+
+/* A copy, for free(). */
+struct mqtt_retained *mqtt_retained_new(const struct mqtt_content *content,
+                                        int32_t partition, int64_t offset,
+                                        struct mqtt_origin origin);
+/* What a message with so many bytes counts against the limit. */
+size_t mqtt_retained_cost(size_t message_bytes);
+void mqtt_retained_to_wire(const struct mqtt_retained *m, Leat__MqttMessage *out);
+/* The place of the first message whose name is not less. */
+size_t mqtt_retained_seek(const struct mqtt_retained_topic *t, struct bytes name);
+/* NULL if there is none. `t` may be NULL. */
+struct mqtt_retained *mqtt_retained_find(const struct mqtt_retained_topic *t,
+                                         struct bytes name);
+/* 0 if there is none. `t` may be NULL. */
+size_t mqtt_retained_cost_of(const struct mqtt_retained_topic *t, struct bytes name);
