@@ -120,8 +120,6 @@ struct mqtt_client *mqtt_client_new(struct node *n, const struct mqtt_client_opt
         c->session.connection = prng_next(&n->random);
     while (map_get(&c->shard->clients, mqtt_client_key(c)) != NULL);
     c->id = mqtt_client_choose_id(c, connect->client_id);
-    if (connect->has_will)
-        c->publisher = mqtt_publisher_of(c->id, &connect->will);
     CHECK(map_put(&c->shard->clients, mqtt_client_key(c), c));
     c->shard->active++;
     mqtt_shard_wake(c->shard);

@@ -196,6 +196,7 @@ struct mqtt_subscriber {
     struct mqtt_match match;
     struct writer identifiers; /* of the match */
     bool is_served, must_check_acls;
+    bool is_bridge; /* it has subscribed with No Local and Retain As Published */
     STAILQ_ENTRY(mqtt_client) served_link;
 };
 
@@ -299,7 +300,6 @@ struct mqtt_client {
     struct acl_client who;  /* it owns the texts */
     struct mqtt_will *will; /* until the coordinator has it; or NULL */
     size_t will_bytes;
-    struct mqtt_publisher publisher;
     int64_t takeover_ms; /* mono: when another connection asked for its session; or 0 */
     bool keeps_will;
     struct publish_producer producer;

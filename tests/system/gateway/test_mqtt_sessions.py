@@ -439,14 +439,15 @@ class Limits(MqttTest):
         self.assertEqual(device.publish("a", b"x" * 1500, retain=True), 0)
         self.device().subscribe("x")
         self.assertEqual([device.publish(name, b"x" * 1000, retain=True) for name in "ba"],
-                         [0x97, 0])
+                         [0, 0])
+        until(lambda: self.metric("retained_dropped_total") == 1)
         until(lambda: self.metric("retained_messages") == 1)
         self.assertIn(b"1 MiB", device.exchange(
             device.publish_packet("a", b"x" * (2**20 + 1), retain=True))[1])
         for n in range(9):  # other producers are not refused
             self.produce("mqtt", [{"key": f"other/{n}", "value": "x" * 10**6,
                                    "headers": [{"name": "mqtt.retain", "value": "true"}]}])
-        until(lambda: self.metric("retained_dropped_total") == 1)
+        until(lambda: self.metric("retained_dropped_total") == 2)
 
     def test_a_session_that_holds_nothing_makes_room(self):
         for n in range(100):

@@ -66,6 +66,9 @@ void mqtt_subscription_write_identifier(const struct mqtt_subscription *sub,
 void mqtt_subscription_set(struct mqtt_subscription *sub, uint8_t options,
                            uint32_t identifier, bool owes_retained)
 {
+    const uint8_t of_bridge = MQTT_OPTION_NO_LOCAL | MQTT_OPTION_RETAIN_AS_PUBLISHED;
+
+    sub->client->subscriber.is_bridge |= (options & of_bridge) == of_bridge;
     sub->options = options;
     sub->identifier = identifier;
     if (owes_retained)

@@ -27,6 +27,7 @@ enum {
 struct tail_fetch {
     struct mqtt_job job;
     int32_t leader;
+    bool waits;
     size_t decoded;
 };
 
@@ -123,6 +124,7 @@ static enum status tail_take_result(struct tail_fetch *f, const Leat__FetchResul
         a.is_at_end = at->offset >= read_end_of(result, true);
         break;
     }
+    t->partitions[a.partition].is_at_end = a.is_at_end;
     a.to = at->offset;
     a.is_too_large = status == STATUS_RECORD_LIST_TOO_LARGE;
     a.is_deleted = verdict == READ_DELETED;
@@ -157,7 +159,7 @@ static void tail_on_fetched(struct gateway_call *c, struct gateway_step *s)
         if (t->partitions[i].fetch == &f->job)
             t->partitions[i].fetch = NULL;
     /* A leader with too many waiting fetches answers at once. */
-    if (t->waits && is_empty && t->retry_ms < began_ms + ROUTE_RETRY_MS)
+    if (f->waits && is_empty && t->retry_ms < began_ms + ROUTE_RETRY_MS)
         t->retry_ms = began_ms + ROUTE_RETRY_MS;
     if (has_failed && (topic == NULL || f->decoded == 0))
         t->retry_ms = t->node->now.mono_ms + ROUTE_RETRY_MS;
@@ -194,6 +196,7 @@ static void tail_send(struct gateway_call *c)
         if (!tail_is_due(t, i) || tail_leader(t, i) != f->leader)
             continue;
         t->partitions[i].fetch = &f->job;
+        f->waits &= t->partitions[i].is_at_end;
         p = topic.partitions[topic.n_partitions++];
         p->partition = i;
         p->offset = t->partitions[i].at.offset;
@@ -207,7 +210,7 @@ static void tail_send(struct gateway_call *c)
     }
     q.min_bytes = 1;
     q.max_bytes = TAIL_FETCH_BYTES;
-    q.max_wait_ms = t->waits ? TAIL_WAIT_MS : 0;
+    q.max_wait_ms = f->waits ? TAIL_WAIT_MS : 0;
     q.read_committed = true;
     q.topics = &topics;
     q.n_topics = 1;
@@ -249,6 +252,7 @@ static void tail_on_timer(struct node *n, struct timer *timer)
             continue;
         f = mqtt_job_new(n, sizeof *f, t, NULL);
         f->leader = tail_leader(t, i);
+        f->waits = t->waits;
         mqtt_job_begin(&f->job, tail_send);
     }
     if (is_following)

@@ -32,6 +32,7 @@ struct mqtt_tail_verbs {
 struct mqtt_tail_partition {
     struct read_position at;
     bool is_followed;
+    bool is_at_end;               /* by the last fetch */
     const struct mqtt_job *fetch; /* that is under way for it, or NULL */
 };
 

@@ -160,6 +160,8 @@ struct mqtt_property {
 
 /* Takes the next property of a message off the front. */
 bool mqtt_next_property(struct bytes *properties, struct mqtt_property *out);
+/* Whether a subscriber may be sent these, with an expiry and identifiers after them. */
+bool mqtt_stored_properties_are_valid(struct bytes properties);
 
 /* What the packets to a client depend on. */
 struct mqtt_peer {

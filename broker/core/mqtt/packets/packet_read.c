@@ -144,19 +144,17 @@ static bool mqtt_has_property(const struct properties *all, unsigned id)
     return all->present >> id & 1;
 }
 
-/* Version 3.1.1 has none. */
-static void mqtt_read_properties(struct reader *r, enum mqtt_version version,
-                                 unsigned packet, struct properties *out)
+/* Of `out->all`. False if they are malformed. */
+static bool mqtt_parse_properties(unsigned packet, struct properties *out)
 {
     struct mqtt_property p;
     struct reader list;
 
-    out->all = version == MQTT_5 ? read_bytes(r, mqtt_read_varint(r)) : (struct bytes){0};
     out->present = 0;
     out->count = 0;
     out->has_bad_value = false;
     if (out->all.len == 0)
-        return;
+        return true;
     list = reader_of(out->all.data, out->all.len);
     while (reader_left(&list) > 0 && mqtt_read_property(&list, packet, &p)) {
         out->has_bad_value |= p.id != MQTT_PROPERTY_USER && mqtt_has_property(out, p.id);
@@ -165,7 +163,25 @@ static void mqtt_read_properties(struct reader *r, enum mqtt_version version,
         out->count += p.id == MQTT_PROPERTY_USER || property_rows[p.id].type >= TYPE_TEXT;
         out->has_bad_value |= !mqtt_property_is_allowed(&p);
     }
-    r->failed |= list.failed;
+    return !list.failed;
+}
+
+/* Version 3.1.1 has none. */
+static void mqtt_read_properties(struct reader *r, enum mqtt_version version,
+                                 unsigned packet, struct properties *out)
+{
+    out->all = version == MQTT_5 ? read_bytes(r, mqtt_read_varint(r)) : (struct bytes){0};
+    r->failed |= !mqtt_parse_properties(packet, out);
+}
+
+bool mqtt_stored_properties_are_valid(struct bytes properties)
+{
+    struct properties p = {.all = properties};
+
+    return mqtt_parse_properties(IN_PUBLISH, &p) && !p.has_bad_value &&
+           !mqtt_has_property(&p, MQTT_PROPERTY_MESSAGE_EXPIRY) &&
+           !mqtt_has_property(&p, MQTT_PROPERTY_TOPIC_ALIAS) &&
+           !mqtt_has_property(&p, MQTT_PROPERTY_SUBSCRIPTION_ID);
 }
 
 static uint32_t mqtt_property_or(const struct properties *all, unsigned id,

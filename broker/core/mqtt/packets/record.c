@@ -3,7 +3,6 @@
 
 #include "broker/core/mqtt/packets/filter.h"
 #include "proto/base/check.h"
-#include "proto/base/crc32c.h"
 
 #include <string.h>
 
@@ -125,21 +124,31 @@ struct publish_record mqtt_record_of(struct arena *arena, const struct mqtt_mess
     return r;
 }
 
-static bool mqtt_header_sets_retain(const struct record_header *h)
+static bool mqtt_header_is_set(const struct record_header *h, const char *name)
 {
-    return bytes_equal(h->name, bytes_of(HEADER_RETAIN)) &&
+    return bytes_equal(h->name, bytes_of(name)) &&
            bytes_equal(h->value, bytes_of("true"));
 }
 
-bool mqtt_record_is_retained(const struct record *record)
+static bool mqtt_record_has_flag(const struct record *record, const char *name)
 {
     struct bytes headers = record->headers;
     struct record_header h;
 
     while (record_header_next(&headers, &h))
-        if (mqtt_header_sets_retain(&h))
+        if (mqtt_header_is_set(&h, name))
             return true;
     return false;
+}
+
+bool mqtt_record_is_retained(const struct record *record)
+{
+    return mqtt_record_has_flag(record, HEADER_RETAIN);
+}
+
+bool mqtt_record_is_will(const struct record *record)
+{
+    return mqtt_record_has_flag(record, HEADER_WILL);
 }
 
 /* -1 unless it is a number up to `max`. */
@@ -203,7 +212,7 @@ struct mqtt_content mqtt_content_of(const struct record *record,
     while (record_header_next(&headers, &h)) {
         unsigned id = mqtt_property_named(h.name);
 
-        c.message.is_retained |= mqtt_header_sets_retain(&h);
+        c.message.is_retained |= mqtt_header_is_set(&h, HEADER_RETAIN);
         if (bytes_equal(h.name, bytes_of(HEADER_QOS)) &&
             mqtt_header_number(h.value, 2) >= 0)
             c.message.qos = (uint8_t)mqtt_header_number(h.value, 2);
@@ -246,15 +255,4 @@ void mqtt_content_to_wire(const struct mqtt_content *content, Leat__MqttMessage 
     out->qos = content->message.qos;
     out->is_retained = content->message.is_retained;
     out->expires_ms = content->expires_ms;
-}
-
-struct mqtt_publisher mqtt_publisher_of(const char *client_id,
-                                        const struct mqtt_message *will)
-{
-    const uint32_t topic_hash =
-        crc32c((uint32_t)will->topic.len, will->topic.data, will->topic.len);
-
-    return (struct mqtt_publisher){
-        crc32c(0, client_id, strlen(client_id)),
-        crc32c(topic_hash, will->payload.data, will->payload.len)};
 }

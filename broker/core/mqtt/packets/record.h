@@ -26,6 +26,7 @@ struct mqtt_content {
 };
 
 bool mqtt_record_is_retained(const struct record *record);
+bool mqtt_record_is_will(const struct record *record);
 /* The key is a valid name. The result points into the record and into `properties`, which
  * is overwritten. A record that does not name a QoS has the highest. */
 struct mqtt_content mqtt_content_of(const struct record *record,
@@ -44,13 +45,3 @@ static inline ProtobufCBinaryData mqtt_binary(struct bytes bytes)
 {
     return (ProtobufCBinaryData){bytes.len, (uint8_t *)(uintptr_t)bytes.data};
 }
-
-/* Identifies a client that has a will; zero for any other. Clients with the same will
- * count as one device. */
-struct mqtt_publisher {
-    uint32_t client_hash; /* of its id */
-    uint32_t will_hash;   /* of the topic and the payload */
-};
-
-struct mqtt_publisher mqtt_publisher_of(const char *client_id,
-                                        const struct mqtt_message *will);

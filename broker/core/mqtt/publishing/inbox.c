@@ -524,7 +524,8 @@ static void inbox_submit(struct mqtt_client *c)
     w->store = (struct mqtt_store){
         .call = &w->call,
         .items = items,
-        .publisher = c->publisher,
+        .client_id = c->id,
+        .is_bridge = c->subscriber.is_bridge,
         .producer = c->session.is_local || PLANT(65) ? NULL : &c->producer,
         .is_delivered = !c->session.is_local &&
                         config_number(c->node->o.config, CONFIG_MQTT_SUBSCRIPTIONS),

@@ -4,10 +4,9 @@
 #include "broker/core/mqtt/job.h"
 #include "broker/core/mqtt/packets/record.h"
 #include "proto/base/check.h"
+#include "proto/base/crc32c.h"
 
-enum {
-    PENDING_UPDATE_WAIT_MS = 2000
-}; /* of a will, for a message that would outdate it */
+#include <string.h>
 
 /* The messages for one topic. */
 struct topic_publish {
@@ -82,9 +81,11 @@ static void mqtt_publish_topic(struct topic_publish *t)
 
 /* ---- retained messages ---- */
 
-static bool mqtt_needs_room(const struct mqtt_submission *item)
+static bool mqtt_needs_admission(const struct mqtt_submission *item)
 {
-    return !item->status && item->message.is_retained && item->message.payload.len > 0;
+    const struct mqtt_message *m = &item->message;
+
+    return !item->status && m->is_retained && (m->payload.len > 0 || m->is_will);
 }
 
 static void mqtt_admit_topic(struct topic_publish *t);
@@ -97,30 +98,23 @@ static void mqtt_on_admit_delay(struct gateway_call *c, struct gateway_step *s)
 static void mqtt_on_admitted(struct gateway_call *c, struct gateway_step *s)
 {
     const Leat__MqttRetainedResponse *a = GATEWAY_ANSWER(Leat__MqttRetainedResponse, s);
-    const int64_t wait_ms =
-        s->request.status ? PUBLISH_TIMEOUT_MS : PENDING_UPDATE_WAIT_MS;
     struct topic_publish *t = s->ctx;
 
-    if ((s->request.status || a->has_pending_update) &&
+    if ((s->request.status || a->must_wait) &&
         route_may_retry(c->carrier, STATUS_TIMED_OUT,
-                        c->carrier->arrived.mono_ms + wait_ms)) {
+                        c->carrier->arrived.mono_ms + PUBLISH_TIMEOUT_MS)) {
         gateway_delay(c, ROUTE_RETRY_MS, mqtt_on_admit_delay)->ctx = t;
         return;
     }
-    for (size_t i = 0, asked = 0, at = 0; i < t->count; i++) {
+    for (size_t i = 0; i < t->count; i++) {
         struct mqtt_submission *item = t->items[i];
 
-        if (s->request.status) {
+        if (s->request.status || a->must_wait) {
             item->status = STATUS_COORDINATOR_NOT_AVAILABLE;
             item->why = "the coordinator of the retained messages is not available";
         } else if (a->is_will_outdated) {
             item->status = MQTT_WILL_OUTDATED;
-        } else if (mqtt_needs_room(item) && at < a->n_refused &&
-                   a->refused[at] == asked++) {
-            item->status = STATUS_TOO_MANY;
-            item->why = "the topic's retained messages have reached "
-                        "mqtt.retained.bytes.max, or the memory limit";
-            at++;
+            item->why = "another client has retained a newer message";
         }
     }
     mqtt_publish_topic(t);
@@ -136,14 +130,14 @@ static void mqtt_admit_topic(struct topic_publish *t)
     for (size_t i = 0; t->store->is_delivered && i < t->count; i++) {
         struct mqtt_submission *item = t->items[i];
 
-        if (mqtt_needs_room(item) &&
+        if (mqtt_needs_admission(item) &&
             item->message.payload.len + item->message.properties.len >
                 MQTT_RETAINED_MESSAGE_MAX) {
             item->status = STATUS_TOO_MANY;
             item->why = "a retained message may have at most 1 MiB";
         }
-        retained += mqtt_needs_room(item);
-        if (item->message.is_will && item->message.is_retained) {
+        retained += mqtt_needs_admission(item);
+        if (item->message.is_will && !item->status) {
             CHECK(t->count == 1);
             q.will_name = mqtt_binary(item->message.topic);
             q.will_age_ms = c->node->now.mono_ms - t->store->alive_ms;
@@ -155,22 +149,18 @@ static void mqtt_admit_topic(struct topic_publish *t)
     }
     q.topic = answer_constant(t->publish.topic);
     q.kind = LEAT__MQTT_RETAINED_REQUEST__KIND__ADMIT;
+    q.client_id = answer_constant(t->store->client_id);
+    q.client_hash = crc32c(crc32c(0, c->who.principal.data, c->who.principal.len),
+                           q.client_id, strlen(q.client_id));
+    q.is_bridge = t->store->is_bridge;
     if (t->store->producer != NULL) {
-        q.client_hash = t->store->publisher.client_hash;
-        q.will_hash = t->store->publisher.will_hash;
         q.producer_id = t->store->producer->id;
         q.producer_epoch = t->store->producer->epoch;
     }
     q.names = gateway_alloc(c, retained * sizeof *q.names);
-    q.sizes = gateway_alloc(c, retained * sizeof *q.sizes);
-    for (size_t i = 0; i < t->count; i++) {
-        const struct mqtt_message *m = &t->items[i]->message;
-
-        if (!mqtt_needs_room(t->items[i]))
-            continue;
-        q.names[q.n_names++] = mqtt_binary(m->topic);
-        q.sizes[q.n_sizes++] = (uint32_t)(m->payload.len + m->properties.len);
-    }
+    for (size_t i = 0; i < t->count; i++)
+        if (mqtt_needs_admission(t->items[i]))
+            q.names[q.n_names++] = mqtt_binary(t->items[i]->message.topic);
     mqtt_ask_in(c,
                 &(struct mqtt_question){.to = mqtt_coordinator_of(c->node, q.topic),
                                         .api = RPC_MQTT_RETAINED,

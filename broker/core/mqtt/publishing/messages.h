@@ -9,7 +9,7 @@
 enum { MQTT_RETAINED_MESSAGE_MAX = 1024 * 1024 }; /* payload and properties */
 extern uint32_t RETAINED_PAGE_BYTES; /* no further message is added to an answer */
 
-/* Another client with the same will has replaced the message since `alive_ms`. */
+/* Another client has retained a message for the will's MQTT topic since `alive_ms`. */
 #define MQTT_WILL_OUTDATED STATUS_FENCED_INSTANCE
 
 struct mqtt_submission {
@@ -30,8 +30,9 @@ struct mqtt_store {
     struct mqtt_submission *items;
     size_t count;
     struct publish_producer *producer; /* or NULL */
-    struct mqtt_publisher publisher;
-    int64_t alive_ms;  /* mono: when a will's connection was last known to be open */
+    const char *client_id;
+    bool is_bridge;
+    int64_t alive_ms;  /* mono: when a will's connection was last known to be alive */
     bool is_delivered; /* there may be subscribers */
     /* Or NULL. Runs when all batches are known, which then wait for mqtt_store_resume. */
     void (*planned)(struct mqtt_store *s);

@@ -6,7 +6,10 @@
 #include "broker/core/mqtt/sessions/coordinator_inner.h"
 
 #include "broker/core/gateway/offset_lookup.h"
-#include "broker/core/mqtt/retained/admissions.h"
+#include "broker/core/mqtt/retained/versions.h"
+#include "broker/core/records/produce_restore.h"
+#include "broker/core/shard/problems.h"
+#include "proto/base/murmur2.h"
 #include "broker/core/mqtt/packets/filter.h"
 #include "broker/core/mqtt/publishing/messages.h"
 #include "broker/core/mqtt/delivery/tail.h"
@@ -28,8 +31,12 @@ THRESHOLD(RETAINED_PAGE_LOOKS, 8192, 2);
 enum {
     WAIT_MS = MQTT_ASK_MS * 3 / 5,
     SWEEP_MS = 30000,
-    OVERDRAFT_BYTES =
-        8 * 1024 * 1024, /* for messages that were admitted at the same time */
+    FULL_MS = 5 * 60 * 1000, /* the problem lasts after the last message without room */
+    OVERDRAFT_BYTES = 8 * 1024 * 1024, /* for other producers */
+    /* Parts of mqtt.retained.bytes.max: a reserve beyond it, and the most that a client
+     * may hold to use that. */
+    RESERVE_DIVISOR = 8,
+    SMALL_HOLDER_DIVISOR = 1024,
 };
 
 TAILQ_HEAD(request_list, request);
@@ -39,10 +46,12 @@ struct follower {
     char *name;
     struct mqtt_tail tail;
     bool is_started; /* the tail has its positions */
-    struct mqtt_admissions admissions;
+    struct mqtt_versions versions;
+    int64_t full_until_ms; /* 0: no problem is reported */
 
     struct mqtt_retained **changes; /* that are not in the log yet */
     size_t count, capacity, bytes;
+    uint64_t added, written, applied; /* numbers of changes */
     bool must_write, is_writing;
     int64_t swept_ms;
 
@@ -52,6 +61,10 @@ struct follower {
     struct mqtt_job *lookup;
     int64_t *ends;
     size_t end_count;
+
+    /* Imports wait until the change with this number is applied. */
+    struct request_list imports;
+    uint64_t imported;
 };
 
 static void follower_advance(struct follower *f);
@@ -69,15 +82,16 @@ static size_t follower_bytes_max(const struct follower *f)
 /* ---- changes ---- */
 
 static void follower_add_change(struct follower *f, const struct mqtt_content *content,
-                                int32_t partition, int64_t offset,
-                                struct mqtt_origin origin)
+                                const struct retained_version *version)
 {
     if (f->count == f->capacity) {
         f->capacity = f->capacity > 0 ? 2 * f->capacity : 16;
         f->changes = (struct mqtt_retained **)must_realloc((void *)f->changes,
                                                            f->capacity * sizeof(void *));
     }
-    f->changes[f->count++] = mqtt_retained_new(content, partition, offset, origin);
+    f->changes[f->count] = mqtt_retained_new(content, version);
+    mqtt_versions_put(&f->versions, f->changes[f->count++], ++f->added,
+                      f->mc->node->now.mono_ms);
     f->bytes += mqtt_retained_cost(mqtt_message_bytes(&content->message));
 }
 
@@ -94,40 +108,92 @@ static void follower_drop_changes(struct follower *f, size_t count)
                 f->count * sizeof(void *));
 }
 
-static bool follower_has_room(const struct follower *f, size_t cost)
+/* A client that fills the space leaves the reserve to those that hold little. */
+static bool follower_has_room(const struct follower *f, size_t cost, uint32_t client_hash)
 {
     const struct mqtt_retained_topic *t = follower_state(f);
+    const size_t most = follower_bytes_max(f);
+    const bool is_small =
+        mqtt_retained_held_by(t, client_hash) + cost <= most / SMALL_HOLDER_DIVISOR;
+    const size_t beyond = client_hash == 0 ? OVERDRAFT_BYTES
+                          : is_small       ? most / RESERVE_DIVISOR
+                                           : 0;
 
-    return (t != NULL ? t->bytes : 0) + f->bytes + cost <=
-               follower_bytes_max(f) + OVERDRAFT_BYTES &&
-           mqtt_state_has_room(f->mc, f->bytes + cost, true);
+    return (t != NULL ? t->bytes : 0) + f->bytes + cost <= most + beyond &&
+           mqtt_state_has_room(f->mc, f->bytes + cost, beyond > 0);
 }
 
-/* Other producers are not asked for room. A message without any removes the older one. */
+static void follower_report_full(struct follower *f, struct bytes name,
+                                 const char *client_id)
+{
+    struct node *n = f->mc->node;
+
+    metric_add(n->o.metrics, METRIC_MQTT_RETAINED_DROPPED, 1);
+    node_log(n, LOG_LEVEL_WARN, "mqtt.not_retained",
+             "topic %s has no room to retain the message of %s%s for %.*s: see "
+             "mqtt.retained.bytes.max and memory.limit",
+             f->name, client_id != NULL ? "the client " : "another producer",
+             client_id != NULL ? client_id : "", (int)name.len, (const char *)name.data);
+    problem_begin(n, PROBLEM_MQTT_RETAINED_FULL, f->name, NULL);
+    f->full_until_ms = n->now.mono_ms + FULL_MS;
+}
+
+static void follower_end_problem(struct follower *f)
+{
+    if (f->full_until_ms != 0)
+        problem_end(f->mc->node, PROBLEM_MQTT_RETAINED_FULL, f->name);
+    f->full_until_ms = 0;
+}
+
+static int32_t follower_home(const struct follower *f, struct bytes name)
+{
+    return murmur2_partition(name.data, name.len, f->tail.count);
+}
+
+/* A message without room removes the older one. */
+static void follower_retain(struct follower *f, struct mqtt_content content,
+                            const struct retained_version *version, bool is_restored,
+                            const char *client_id)
+{
+    const struct mqtt_retained_topic *t = follower_state(f);
+    struct mqtt_message *m = &content.message;
+    const size_t cost = mqtt_retained_cost(mqtt_message_bytes(m));
+    const size_t before = mqtt_retained_cost_of(t, m->topic);
+
+    if (mqtt_versions_have_newer(&f->versions, t, m->topic, version,
+                                 follower_home(f, m->topic), is_restored)) {
+        MARK("a retained record is older than the retained message");
+        return;
+    }
+    if (m->payload.len > 0 &&
+        (m->payload.len + m->properties.len > MQTT_RETAINED_MESSAGE_MAX ||
+         (cost > before &&
+          !follower_has_room(f, cost - before, version->origin.client_hash)))) {
+        follower_report_full(f, m->topic, client_id);
+        m->payload.len = 0;
+    }
+    if (m->payload.len == 0)
+        m->properties.len = 0;
+    follower_add_change(f, &content, version);
+}
+
 static void follower_on_record(struct mqtt_tail *tail, int32_t partition,
                                const struct batch *b, const struct record *r)
 {
     struct follower *f = container_of(tail, struct follower, tail);
-    const struct mqtt_retained_topic *t;
     struct writer properties = writer_growing();
-    struct mqtt_content content;
-    size_t cost;
+    const struct topic *known;
+    struct retained_version version;
+    const char *client_id;
 
     if (r->header_count == 0 || !mqtt_record_is_retained(r))
         return;
-    t = follower_state(f);
-    content = mqtt_content_of(r, &properties);
-    cost = mqtt_retained_cost(mqtt_message_bytes(&content.message));
-    if (r->value.len > 0 &&
-        (r->value.len + properties.len > MQTT_RETAINED_MESSAGE_MAX ||
-         (cost > mqtt_retained_cost_of(t, r->key) && !follower_has_room(f, cost)))) {
-        metric_add(tail->node->o.metrics, METRIC_MQTT_RETAINED_DROPPED, 1);
-        content.message.payload.len = 0;
-    }
-    if (content.message.payload.len == 0)
-        content.message.properties.len = 0;
-    follower_add_change(f, &content, partition, r->offset,
-                        mqtt_admissions_origin(&f->admissions, b));
+    known = image_topic_by_id(tail->node->image, tail->topic_id);
+    version = mqtt_versions_identify(&f->versions, partition, b, r,
+                                     node_stamp_time(tail->node), &client_id);
+    follower_retain(f, mqtt_content_of(r, &properties), &version,
+                    known != NULL && known->is_restored && restore_has_marked(b),
+                    client_id);
     writer_release(&properties);
 }
 
@@ -149,6 +215,9 @@ static void follower_on_written(struct operation *op)
 
     operation_finish(op);
     f->is_writing = false;
+    f->applied = f->written;
+    if (mqtt_versions_are_many(&f->versions))
+        mqtt_versions_expire(&f->versions, f->applied, f->mc->node->now.mono_ms);
     follower_advance(f);
 }
 
@@ -188,6 +257,7 @@ static void follower_write(struct follower *f)
     r.retained = &retained;
     f->must_write = false;
     f->is_writing = true;
+    f->written = f->added - (f->count - count);
     op->work = f;
     mqtt_append(op, &r, follower_on_written);
     follower_drop_changes(f, count);
@@ -218,6 +288,8 @@ static void follower_refresh(struct follower *f)
         follower_drop_changes(f, f->count);
         mqtt_job_cancel(f->lookup);
         follower_refuse(&f->batch, STATUS_NOT_READY, INT64_MAX);
+        follower_refuse(&f->imports, STATUS_NOT_READY, INT64_MAX);
+        mqtt_versions_release(&f->versions);
         f->must_write = true;
     }
     mqtt_tail_set_topic(&f->tail, id, known != NULL ? known->partition_count : 0);
@@ -251,6 +323,8 @@ static void follower_take_ends(struct follower *f, const struct offset_lookup *l
     if (f->is_started)
         return;
     follower_follow_from(f, f->ends, f->end_count);
+    for (size_t i = 0; i < f->end_count && i < (size_t)f->tail.count; i++)
+        f->tail.partitions[i].is_at_end = true;
     f->must_write = true;
 }
 
@@ -313,7 +387,9 @@ static bool retained_fill_page(struct request *r, const struct mqtt_retained_top
 {
     const Leat__MqttRetainedRequest *q = REQUEST_AS(Leat__MqttRetainedRequest, r);
     const struct bytes filter = mqtt_bytes(q->filter),
-                       prefix = mqtt_filter_prefix(filter), after = mqtt_bytes(q->after);
+                       prefix =
+                           filter.len > 0 ? mqtt_filter_prefix(filter) : bytes_of(""),
+                       after = mqtt_bytes(q->after);
     const size_t most = RETAINED_PAGE_BYTES / mqtt_retained_cost(0) + 1;
     size_t at = mqtt_retained_seek(t, after.len > 0 ? after : prefix) +
                 (after.len > 0 && mqtt_retained_cost_of(t, after) > 0);
@@ -324,7 +400,8 @@ static bool retained_fill_page(struct request *r, const struct mqtt_retained_top
     for (size_t looks = 0; a->messages != NULL && retained_has_prefix(t, at, prefix);
          at++) {
         const struct mqtt_retained *m = t->messages[at];
-        const bool matches = mqtt_filter_covers(filter, m->content.message.topic);
+        const bool matches =
+            filter.len == 0 || mqtt_filter_covers(filter, m->content.message.topic);
         const size_t size = mqtt_message_bytes(&m->content.message);
         const bool is_too_large =
             matches && q->bytes_max > 0 && bytes + size > q->bytes_max;
@@ -347,40 +424,32 @@ static bool retained_fill_page(struct request *r, const struct mqtt_retained_top
     return a->messages != NULL;
 }
 
-/* A message that replaces a larger one always has room. */
-static bool retained_fill_refused(struct request *r, const struct follower *f,
-                                  Leat__MqttRetainedResponse *a)
-{
-    const Leat__MqttRetainedRequest *q = REQUEST_AS(Leat__MqttRetainedRequest, r);
-    const struct mqtt_retained_topic *t = follower_state(f);
-    size_t bytes = t->bytes;
-
-    a->refused = request_alloc(r, q->n_names * sizeof *a->refused + 1);
-    for (size_t i = 0; a->refused != NULL && i < q->n_names && i < q->n_sizes; i++) {
-        const size_t cost = mqtt_retained_cost(q->names[i].len + q->sizes[i]),
-                     before = mqtt_retained_cost_of(t, mqtt_bytes(q->names[i]));
-
-        if (cost > before &&
-            (bytes + cost - before > follower_bytes_max(f) ||
-             !mqtt_state_has_room(f->mc, bytes - t->bytes + cost - before, false)))
-            a->refused[a->n_refused++] = (uint32_t)i;
-        else if (cost > before)
-            bytes += cost - before;
-    }
-    return a->refused != NULL;
-}
-
+/* A will is compared only once its partition has been read to the end. */
 static bool retained_fill_admission(struct request *r, struct follower *f,
                                     Leat__MqttRetainedResponse *a)
 {
     const Leat__MqttRetainedRequest *q = REQUEST_AS(Leat__MqttRetainedRequest, r);
 
-    if (q->will_name.len > 0)
-        mqtt_admissions_check_will(follower_state(f), q, node_stamp_time(f->mc->node), a);
-    else
-        mqtt_admissions_add(&f->admissions, follower_state(f), q,
-                            node_stamp_time(f->mc->node));
-    return retained_fill_refused(r, f, a);
+    a->must_wait =
+        q->will_name.len > 0 && f->tail.count > 0 &&
+        !f->tail.partitions[follower_home(f, mqtt_bytes(q->will_name))].is_at_end;
+    if (!a->must_wait)
+        mqtt_versions_admit(&f->versions, follower_state(f), q,
+                            node_stamp_time(f->mc->node), a);
+    return true;
+}
+
+static bool retained_fill_refused(struct request *r, const struct follower *f,
+                                  Leat__MqttRetainedResponse *a)
+{
+    const Leat__MqttRetainedRequest *q = REQUEST_AS(Leat__MqttRetainedRequest, r);
+
+    a->refused = request_alloc(r, q->n_messages * sizeof *a->refused + 1);
+    for (size_t i = 0; a->refused != NULL && i < q->n_messages; i++)
+        if (mqtt_retained_find(follower_state(f), mqtt_bytes(q->messages[i]->name)) ==
+            NULL)
+            a->refused[a->n_refused++] = (uint32_t)i;
+    return a->refused != NULL;
 }
 
 /* The messages before it are applied. */
@@ -419,10 +488,33 @@ static void follower_answer(struct follower *f, struct request *r)
                           ? retained_fill_page(r, follower_state(f), a)
                       : kind == LEAT__MQTT_RETAINED_REQUEST__KIND__ADMIT
                           ? retained_fill_admission(r, f, a)
+                      : kind == LEAT__MQTT_RETAINED_REQUEST__KIND__IMPORT
+                          ? retained_fill_refused(r, f, a)
                           : retained_fill_position(r, f, a)))
         request_answer(r, &a->base);
     else
         request_refuse_memory(r);
+}
+
+static void follower_import(struct follower *f, struct request *r)
+{
+    const Leat__MqttRetainedRequest *q = REQUEST_AS(Leat__MqttRetainedRequest, r);
+
+    if (f->tail.count == 0) {
+        request_refuse(r, STATUS_UNKNOWN_TOPIC_OR_PARTITION, NULL);
+        return;
+    }
+    for (size_t i = 0; i < q->n_messages; i++) {
+        struct mqtt_content content = mqtt_content_from_wire(q->messages[i]);
+
+        content.message.is_retained = true;
+        follower_retain(f, content,
+                        &(struct retained_version){
+                            .offset = -1, .timestamp_ms = q->messages[i]->timestamp_ms},
+                        true, NULL);
+    }
+    f->imported = f->added;
+    TAILQ_INSERT_TAIL(&f->imports, r, link);
 }
 
 static bool follower_is_current(const struct follower *f)
@@ -447,6 +539,14 @@ static void follower_advance(struct follower *f)
 
     while (follower_has_reached_ends(f) && (r = TAILQ_FIRST(&f->batch)) != NULL) {
         TAILQ_REMOVE(&f->batch, r, link);
+        if (REQUEST_AS(Leat__MqttRetainedRequest, r)->kind ==
+            LEAT__MQTT_RETAINED_REQUEST__KIND__IMPORT)
+            follower_import(f, r);
+        else
+            follower_answer(f, r);
+    }
+    while (f->applied >= f->imported && (r = TAILQ_FIRST(&f->imports)) != NULL) {
+        TAILQ_REMOVE(&f->imports, r, link);
         follower_answer(f, r);
     }
     if (f->is_started && !f->is_writing && (f->count > 0 || f->must_write))
@@ -477,9 +577,20 @@ static struct follower *follower_new(struct mqtt_coordinator *mc, const char *na
     f->swept_ms = mc->node->now.mono_ms;
     TAILQ_INIT(&f->waiting);
     TAILQ_INIT(&f->batch);
+    TAILQ_INIT(&f->imports);
     CHECK(map_put(&mc->followers, bytes_of(f->name), f));
     mqtt_coordinator_arm(mc);
     return f;
+}
+
+static bool retained_request_is_valid(const Leat__MqttRetainedRequest *q)
+{
+    for (size_t i = 0; i < q->n_messages; i++)
+        if (!mqtt_name_is_valid(mqtt_bytes(q->messages[i]->name)) ||
+            q->messages[i]->qos > 2 ||
+            !mqtt_stored_properties_are_valid(mqtt_bytes(q->messages[i]->properties)))
+            return false;
+    return q->filter.len == 0 || mqtt_filter_is_valid(mqtt_bytes(q->filter));
 }
 
 void mqtt_retained_request(struct mqtt_coordinator *mc, struct request *r)
@@ -487,14 +598,14 @@ void mqtt_retained_request(struct mqtt_coordinator *mc, struct request *r)
     const Leat__MqttRetainedRequest *q = REQUEST_AS(Leat__MqttRetainedRequest, r);
     struct follower *f = map_get(&mc->followers, bytes_of(q->topic));
 
-    if (q->kind == LEAT__MQTT_RETAINED_REQUEST__KIND__READ &&
-        !mqtt_filter_is_valid(mqtt_bytes(q->filter))) {
-        request_refuse(r, STATUS_INVALID_REQUEST, "the filter is not valid");
+    if (!retained_request_is_valid(q)) {
+        request_refuse(r, STATUS_INVALID_REQUEST, "the filter or a message is not valid");
         return;
     }
     f = f != NULL ? f : follower_new(mc, q->topic);
     follower_refresh(f);
-    if (q->kind != LEAT__MQTT_RETAINED_REQUEST__KIND__LOCATE && follower_is_current(f))
+    if (q->kind != LEAT__MQTT_RETAINED_REQUEST__KIND__LOCATE &&
+        q->kind != LEAT__MQTT_RETAINED_REQUEST__KIND__IMPORT && follower_is_current(f))
         follower_answer(f, r);
     else
         TAILQ_INSERT_TAIL(&f->waiting, r, link);
@@ -525,7 +636,7 @@ static void follower_sweep(struct follower *f)
         if (m->content.expires_ms > 0 && m->content.expires_ms <= replica->now.wall_ms)
             follower_add_change(
                 f, &(struct mqtt_content){.message.topic = m->content.message.topic},
-                m->partition, m->offset, m->origin);
+                &m->version);
     }
     for (size_t i = 0; i < (size_t)f->tail.count; i++)
         f->must_write |=
@@ -539,7 +650,9 @@ void mqtt_retained_tick(struct mqtt_coordinator *mc)
 
     for (size_t i = 0; (f = map_next(&mc->followers, &i)) != NULL;) {
         follower_refresh(f);
-        mqtt_admissions_expire(&f->admissions, now_ms);
+        mqtt_versions_expire(&f->versions, f->applied, now_ms);
+        if (now_ms >= f->full_until_ms)
+            follower_end_problem(f);
         follower_refuse(&f->batch, STATUS_REQUEST_TIMED_OUT, now_ms - WAIT_MS);
         follower_refuse(&f->waiting, STATUS_REQUEST_TIMED_OUT, now_ms - WAIT_MS);
         if (now_ms - f->swept_ms >= SWEEP_MS && follower_is_current(f) && f->count == 0 &&
@@ -559,9 +672,11 @@ void mqtt_retained_stop(struct mqtt_coordinator *mc)
         mqtt_job_cancel(f->lookup);
         follower_refuse(&f->batch, STATUS_NOT_COORDINATOR, INT64_MAX);
         follower_refuse(&f->waiting, STATUS_NOT_COORDINATOR, INT64_MAX);
+        follower_refuse(&f->imports, STATUS_NOT_COORDINATOR, INT64_MAX);
         follower_drop_changes(f, f->count);
         mqtt_tail_release(&f->tail);
-        mqtt_admissions_release(&f->admissions);
+        mqtt_versions_release(&f->versions);
+        follower_end_problem(f);
         free((void *)f->changes);
         free(f->ends);
         free(f->name);

@@ -104,23 +104,19 @@ static void settle_on_will_stored(struct mqtt_store *store)
     struct node *n = store->call->node;
     const enum status st = j->will.status;
 
-    if (st == MQTT_WILL_OUTDATED) {
-        node_log(n, LOG_LEVEL_WARN, "mqtt.refused",
-                 "the will of the client %.256s at %s is not stored: another client "
-                 "with the same will has retained a newer message",
-                 j->session->state->client_id, j->session->state->client->host);
-        settle_end(j, SETTLED_NOT_STORED);
-        return;
-    }
     if (status_is_retriable(st) && st != STATUS_UNKNOWN_TOPIC_OR_PARTITION) {
         settle_end(j, SETTLED_NOTHING);
         return;
     }
-    metric_add(n->o.metrics, st ? METRIC_MQTT_ERRORS : METRIC_MQTT_WILLS, 1);
+    metric_add(n->o.metrics,
+               st == MQTT_WILL_OUTDATED ? METRIC_MQTT_WILLS_OUTDATED
+               : st                     ? METRIC_MQTT_ERRORS
+                                        : METRIC_MQTT_WILLS,
+               1);
     if (st)
         node_log(n, LOG_LEVEL_WARN, "mqtt.refused",
-                 "the will of the client at %s is not stored: %s",
-                 j->session->state->client->host, j->will.why);
+                 "the will of the client %.256s at %s is not stored: %s",
+                 store->client_id, j->session->state->client->host, j->will.why);
     settle_end(j, st ? SETTLED_NOT_STORED : SETTLED_STORED);
 }
 
@@ -151,7 +147,7 @@ static void settle_store_will(struct gateway_call *c)
                             .items = &j->will,
                             .count = 1,
                             .producer = &j->producer,
-                            .publisher = mqtt_publisher_of(state->client_id, m),
+                            .client_id = gateway_text(c, bytes_of(state->client_id)),
                             .alive_ms = j->session->offline_ms - state->ended_ago_ms,
                             .is_delivered = state->will->is_delivered,
                             .then = settle_on_will_stored};

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "broker/core/mqtt/sessions/table.h"
 
+#include "proto/base/amount.h"
 #include "proto/base/check.h"
 #include "proto/base/memory.h"
 #include "proto/rpc/group.pb-c.h"
@@ -75,14 +76,12 @@ static enum status table_swap_progress(struct mqtt_table *t,
 /* ---- retained messages ---- */
 
 struct mqtt_retained *mqtt_retained_new(const struct mqtt_content *content,
-                                        int32_t partition, int64_t offset,
-                                        struct mqtt_origin origin)
+                                        const struct retained_version *version)
 {
     struct mqtt_retained *m =
         must_alloc(sizeof *m + mqtt_message_bytes(&content->message));
 
-    *m = (struct mqtt_retained){
-        .content = *content, .partition = partition, .offset = offset, .origin = origin};
+    *m = (struct mqtt_retained){.content = *content, .version = *version};
     mqtt_message_move(&m->content.message, m->bytes);
     return m;
 }
@@ -95,11 +94,12 @@ size_t mqtt_retained_cost(size_t message_bytes)
 void mqtt_retained_to_wire(const struct mqtt_retained *m, Leat__MqttMessage *out)
 {
     mqtt_content_to_wire(&m->content, out);
-    out->partition = m->partition;
-    out->offset = m->offset;
-    out->admitted_ms = m->origin.admitted_ms;
-    out->client_hash = m->origin.publisher.client_hash;
-    out->will_hash = m->origin.publisher.will_hash;
+    out->partition = m->version.partition;
+    out->offset = m->version.offset;
+    out->timestamp_ms = m->version.timestamp_ms;
+    out->admitted_ms = m->version.origin.admitted_ms;
+    out->connection_hash = m->version.origin.connection_hash;
+    out->client_hash = m->version.origin.client_hash;
 }
 
 size_t mqtt_retained_seek(const struct mqtt_retained_topic *t, struct bytes name)
@@ -130,6 +130,33 @@ size_t mqtt_retained_cost_of(const struct mqtt_retained_topic *t, struct bytes n
     return m != NULL ? mqtt_retained_cost(mqtt_message_bytes(&m->content.message)) : 0;
 }
 
+static uint32_t *table_holder_bucket(const struct mqtt_retained_topic *t,
+                                     uint32_t client_hash, bool is_second)
+{
+    return &t->held[(client_hash >> (is_second ? 16 : 0)) % MQTT_HOLDER_BUCKETS];
+}
+
+size_t mqtt_retained_held_by(const struct mqtt_retained_topic *t, uint32_t client_hash)
+{
+    return t != NULL && t->held != NULL
+               ? amount_min(*table_holder_bucket(t, client_hash, false),
+                            *table_holder_bucket(t, client_hash, true))
+               : 0;
+}
+
+static void table_count_retained(struct mqtt_retained_topic *t,
+                                 const struct mqtt_retained *m, size_t sign)
+{
+    const size_t bytes =
+        sign * mqtt_retained_cost(mqtt_message_bytes(&m->content.message));
+
+    if (t->held == NULL)
+        t->held = must_zalloc(MQTT_HOLDER_BUCKETS * sizeof *t->held);
+    t->bytes += bytes;
+    *table_holder_bucket(t, m->version.origin.client_hash, false) += (uint32_t)bytes;
+    *table_holder_bucket(t, m->version.origin.client_hash, true) += (uint32_t)bytes;
+}
+
 static void table_put_retained(struct mqtt_retained_topic *t, const Leat__MqttMessage *m)
 {
     const struct mqtt_content content = mqtt_content_from_wire(m);
@@ -137,8 +164,8 @@ static void table_put_retained(struct mqtt_retained_topic *t, const Leat__MqttMe
                  before = mqtt_retained_cost_of(t, content.message.topic);
 
     if (before > 0) {
+        table_count_retained(t, t->messages[at], SIZE_MAX);
         free(t->messages[at]);
-        t->bytes -= before;
     }
     if (before > 0 && m->payload.len == 0)
         memmove((void *)(t->messages + at), (void *)(t->messages + at + 1),
@@ -154,15 +181,20 @@ static void table_put_retained(struct mqtt_retained_topic *t, const Leat__MqttMe
         memmove((void *)(t->messages + at + 1), (void *)(t->messages + at),
                 (t->count++ - at) * sizeof(void *));
     t->messages[at] = mqtt_retained_new(
-        &content, m->partition, m->offset,
-        (struct mqtt_origin){m->admitted_ms, {m->client_hash, m->will_hash}});
-    t->bytes += mqtt_retained_cost(mqtt_message_bytes(&content.message));
+        &content,
+        &(struct retained_version){m->partition,
+                                   m->offset,
+                                   m->timestamp_ms,
+                                   {m->admitted_ms, m->connection_hash, m->client_hash}});
+    table_count_retained(t, t->messages[at], 1);
 }
 
 static void table_clear_topic(struct mqtt_retained_topic *t)
 {
     while (t->count > 0)
         free(t->messages[--t->count]);
+    free(t->held);
+    t->held = NULL;
     t->bytes = t->offset_count = 0;
 }
 

@@ -24,20 +24,28 @@ struct mqtt_session {
     } settled; /* by it */
 };
 
-/* Who published a retained message, and when. Zero unless that client has a will. */
+/* Who published a retained message, and when. */
 struct mqtt_origin {
-    int64_t admitted_ms; /* wall, of the coordinator */
-    struct mqtt_publisher publisher;
+    int64_t admitted_ms; /* wall, of the coordinator; 0: unknown */
+    uint32_t connection_hash;
+    uint32_t client_hash; /* of the user and the client id; 0: unknown */
+};
+
+/* What orders the messages of one MQTT topic (retained/versions.h). */
+struct retained_version {
+    int32_t partition;
+    int64_t offset; /* -1: it was imported from a backup */
+    int64_t timestamp_ms;
+    struct mqtt_origin origin;
 };
 
 struct mqtt_retained {
     struct mqtt_content content; /* an empty payload removes the message */
-    int32_t partition;
-    struct mqtt_publisher pending; /* the leader's: who was last admitted to replace it */
-    int64_t offset;
-    struct mqtt_origin origin;
+    struct retained_version version;
     uint8_t bytes[];
 };
+
+enum { MQTT_HOLDER_BUCKETS = 4096 };
 
 struct mqtt_retained_topic {
     char *name;
@@ -46,6 +54,7 @@ struct mqtt_retained_topic {
     size_t offset_count;
     struct mqtt_retained **messages; /* sorted by name */
     size_t count, capacity, bytes;
+    uint32_t *held; /* bytes by client, as a count-min sketch; NULL without messages */
 };
 
 /* Zero is an empty one. */
@@ -68,8 +77,7 @@ void mqtt_record_pack(const Leat__MqttRecord *r, struct writer *out);
 
 /* A copy, for free(). */
 struct mqtt_retained *mqtt_retained_new(const struct mqtt_content *content,
-                                        int32_t partition, int64_t offset,
-                                        struct mqtt_origin origin);
+                                        const struct retained_version *version);
 /* What a message with so many bytes counts against the limit. */
 size_t mqtt_retained_cost(size_t message_bytes);
 void mqtt_retained_to_wire(const struct mqtt_retained *m, Leat__MqttMessage *out);
@@ -80,3 +88,5 @@ struct mqtt_retained *mqtt_retained_find(const struct mqtt_retained_topic *t,
                                          struct bytes name);
 /* 0 if there is none. `t` may be NULL. */
 size_t mqtt_retained_cost_of(const struct mqtt_retained_topic *t, struct bytes name);
+/* At least the cost of that client's messages, and rarely more. `t` may be NULL. */
+size_t mqtt_retained_held_by(const struct mqtt_retained_topic *t, uint32_t client_hash);

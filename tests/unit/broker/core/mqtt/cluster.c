@@ -104,6 +104,28 @@ void cluster_delete_topic(const char *name)
     cluster_settle();
 }
 
+void cluster_add_partitions(int32_t count)
+{
+    ask_alter(fleet_wire(fleet, COORDINATOR), "mqtt", count, "retention.ms", "-1");
+    cluster_settle();
+}
+
+void cluster_produce(struct ask_batch batch)
+{
+    const struct node *n = cluster_node(LEADER);
+    const int32_t leader =
+        route_leader_of(n, image_topic(n->image, bytes_of("mqtt")), batch.partition);
+
+    batch.records = 1;
+    batch.time_ms = batch.time_ms != 0 ? batch.time_ms : n->now.wall_ms;
+    ask_produce(fleet_wire(fleet, leader), &(struct ask_produce){.topic = "mqtt",
+                                                                 .acks = -1,
+                                                                 .timeout_ms = 1000,
+                                                                 .batches = &batch,
+                                                                 .count = 1});
+    cluster_settle();
+}
+
 int64_t cluster_log_end(const char *topic)
 {
     return log_end(fleet_partition(fleet, LEADER, topic)->log);

@@ -35,6 +35,10 @@ uint64_t cluster_metric(int32_t broker, enum metric_id id);
 void cluster_configure(const char *key, const char *value);
 void cluster_create_topic(const char *name);
 void cluster_delete_topic(const char *name);
+/* Of the topic "mqtt". */
+void cluster_add_partitions(int32_t count);
+/* One record, at the partition's leader. Without `time_ms` it has the present time. */
+void cluster_produce(struct ask_batch batch);
 int64_t cluster_log_end(const char *topic);
 /* Adds or removes the ACL that lets alice read the topic, and enforces ACLs. */
 void cluster_allow_reading(const char *topic, bool is_allowed);

@@ -24,7 +24,7 @@ mqtt_cluster = static_library(
   kwargs: pure,
 )
 foreach name, wraps : {
-  'retained/test_admissions': [],
+  'retained/test_versions': [],
   'test_client': [],
   'delivery/test_delivery_memory': [],
   'delivery/test_hub': '-Wl,--wrap=gateway_payload,--wrap=iterate_begin,--wrap=restore_has_marked',
@@ -32,7 +32,7 @@ foreach name, wraps : {
   'delivery/test_outbox': [],
   'sessions/test_ownership': [],
   'test_requests': '-Wl,--wrap=arena_lift',
-  'retained/test_retained': '-Wl,--wrap=mqtt_record_pack',
+  'retained/test_retained': '-Wl,--wrap=mqtt_record_pack,--wrap=restore_has_marked',
   'delivery/test_subscriber': [],
 }
   unit_tests += {

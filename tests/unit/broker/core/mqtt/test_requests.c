@@ -191,6 +191,7 @@ START_TEST(incomplete_requests_are_refused)
     Leat__MqttSealRequest seal = LEAT__MQTT_SEAL_REQUEST__INIT;
 
     read.kind = LEAT__MQTT_RETAINED_REQUEST__KIND__READ;
+    read.filter = (ProtobufCBinaryData){2, (uint8_t[]){'#', '#'}};
     ASSERT_CONTAINS(cluster_call(COORDINATOR, RPC_MQTT_RETAINED, &read),
                     "INVALID_REQUEST");
     ASSERT_CONTAINS(cluster_call(COORDINATOR, RPC_MQTT_CONNECT, &connect),

@@ -43,22 +43,6 @@ static void hub_setup(void)
     cluster_setup();
 }
 
-static void produce_batch(struct ask_batch batch)
-{
-    batch.records = 1;
-    batch.time_ms = cluster_node(LEADER)->now.wall_ms;
-    ask_produce(fleet_wire(fleet, route_leader_of(cluster_node(LEADER),
-                                                  image_topic(cluster_node(LEADER)->image,
-                                                              bytes_of("mqtt")),
-                                                  batch.partition)),
-                &(struct ask_produce){.topic = "mqtt",
-                                      .acks = -1,
-                                      .timeout_ms = 1000,
-                                      .batches = &batch,
-                                      .count = 1});
-    cluster_settle();
-}
-
 START_TEST(slow_clients_catch_up_in_order_and_delay_no_other)
 {
     struct writer expected = writer_growing();
@@ -112,7 +96,7 @@ START_TEST(a_record_is_delivered_if_its_key_is_a_name_that_belongs_in_its_topic)
     cluster_configure("mqtt.rules", "elsewhere=second");
     cluster_subscribe(d, "#", 2);
     for (size_t i = 0; i < 4; i++)
-        produce_batch((struct ask_batch){.key = keys[i], .bytes = 30});
+        cluster_produce((struct ask_batch){.key = keys[i], .bytes = 30});
     EXPECT(d, "PUBLISH#1 q2 t=<30>");
 }
 END_TEST
@@ -136,9 +120,8 @@ START_TEST(new_partitions_and_a_recreated_topic_are_read_from_their_start)
     struct device *d = cluster_subscribe(CONNECT("a"), "t", 0);
 
     STORE("t", "1");
-    ask_alter(fleet_wire(fleet, COORDINATOR), "mqtt", 3, "retention.ms", "-1");
-    cluster_settle();
-    produce_batch((struct ask_batch){.partition = 2, .key = "t", .bytes = 30});
+    cluster_add_partitions(3);
+    cluster_produce((struct ask_batch){.partition = 2, .key = "t", .bytes = 30});
     EXPECT(d, "PUBLISH t=1; PUBLISH t=<30>");
     cluster_delete_topic("mqtt");
     cluster_create_topic("mqtt");
@@ -194,8 +177,8 @@ START_TEST(a_later_record_is_not_sent_in_place_of_a_missing_one)
     STORE("t", "lost", .qos = 1);
     cluster_drop(d);
     lose_last_batch();
-    produce_batch((struct ask_batch){.key = NULL});
-    produce_batch((struct ask_batch){.key = "t", .bytes = 30});
+    cluster_produce((struct ask_batch){.key = NULL});
+    cluster_produce((struct ask_batch){.key = "t", .bytes = 30});
     EXPECT(OPEN("a", .expiry_s = HOUR_S), "CONNACK present; PUBLISH#1026 q1 t=<30>");
 }
 END_TEST
@@ -239,7 +222,7 @@ START_TEST(a_batch_that_is_too_large_to_decompress_is_skipped_and_logged)
     struct device *d = cluster_subscribe(CONNECT("a"), "t", 0);
 
     decompressed_bytes = 65 << 20;
-    produce_batch((struct ask_batch){.key = "t", .bytes = 1000, .codec = CODEC_GZIP});
+    cluster_produce((struct ask_batch){.key = "t", .bytes = 1000, .codec = CODEC_GZIP});
     STORE("t", "next");
     EXPECT(d, "PUBLISH t=next");
     ck_assert_uint_eq(cluster_metric(GATEWAY, METRIC_MQTT_SKIPPED), 1);
@@ -253,7 +236,7 @@ START_TEST(a_batch_with_a_valid_checksum_and_invalid_records_is_skipped)
     struct device *d = cluster_subscribe(CONNECT("a"), "t", 0);
 
     damages_payloads = renews_checksums = true;
-    produce_batch((struct ask_batch){.key = "t"});
+    cluster_produce((struct ask_batch){.key = "t"});
     damages_payloads = renews_checksums = false;
     STORE("t", "next");
     EXPECT(d, "PUBLISH t=next");
@@ -270,7 +253,7 @@ START_TEST(a_large_compressed_batch_waits_for_memory)
 
     memory_hold_set(memory, &others, MEMORY_LIMIT);
     decompressed_bytes = 20 << 20;
-    produce_batch((struct ask_batch){.key = "u", .bytes = 1000, .codec = CODEC_GZIP});
+    cluster_produce((struct ask_batch){.key = "u", .bytes = 1000, .codec = CODEC_GZIP});
     STORE("t", "next");
     cluster_pass_ms(1000);
     EXPECT(d, "");
@@ -289,7 +272,7 @@ START_TEST(a_batch_above_the_maximum_closes_its_subscribers_and_is_not_skipped)
     memory_charge(account, MEMORY_PARTITIONS, &state, MEMORY_LIMIT);
     cluster_settle();
     decompressed_bytes = 17 << 20;
-    produce_batch((struct ask_batch){.key = "u", .bytes = 1000, .codec = CODEC_GZIP});
+    cluster_produce((struct ask_batch){.key = "u", .bytes = 1000, .codec = CODEC_GZIP});
     STORE("t", "next", .qos = 1);
     cluster_pass_ms(3000);
     EXPECT(d, "DISCONNECT 97; closed");

@@ -3,14 +3,18 @@
  * The coordinator's retained messages: pages, limits, expiry and failures. */
 #include "broker/core/mqtt/job.h"
 #include "broker/core/mqtt/publishing/messages.h"
+#include "broker/core/node/inner.h"
 #include "tests/support/thresholds.h"
 #include "tests/unit/broker/core/mqtt/cluster.h"
+
+#include <stdio.h>
 
 static void retained_setup(void)
 {
     thresholds_set("broker/core/mqtt/retained/retained.c", "RETAINED_WRITE_BYTES", 128);
     thresholds_set("broker/core/mqtt/retained/retained.c", "RETAINED_PAGE_BYTES", 128);
     thresholds_set("broker/core/mqtt/retained/retained.c", "RETAINED_PAGE_LOOKS", 2);
+    thresholds_set("broker/core/mqtt/retained/versions.c", "VERSIONS_MAX", 256);
     cluster_setup();
 }
 
@@ -80,21 +84,92 @@ START_TEST(a_message_that_is_retained_during_the_pages_comes_once_as_a_record)
 }
 END_TEST
 
-START_TEST(a_retained_message_is_refused_if_it_needs_more_room_than_there_is)
+static bool has_problem(void)
 {
-    struct device *d = CONNECT("a");
+    return problems_find(&inner(cluster_node(COORDINATOR))->problems,
+                         PROBLEM_MQTT_RETAINED_FULL, "mqtt") != NULL;
+}
+
+START_TEST(a_message_without_room_is_stored_and_reported_but_not_retained)
+{
+    struct device *d = CONNECT("camera");
 
     cluster_configure("mqtt.retained.bytes.max", "1000");
     PUBLISH(d, "a", text_of_length(600), .qos = 1, .retain = true);
-    PUBLISH(d, "b", text_of_length(600), .qos = 1);
-    PUBLISH(d, "c", text_of_length(600), .qos = 1, .retain = true);
-    PUBLISH(d, "d", text_of_length(600), .qos = 1, .retain = true);
-    EXPECT(d, "PUBACK#1; PUBACK#2; PUBACK#3 97; PUBACK#4 97");
-    cluster_exhaust_memory(true);
-    PUBLISH(d, "a", text_of_length(600), .qos = 1, .retain = true);
-    PUBLISH(d, "e", "x", .qos = 1, .retain = true);
-    EXPECT(d, "PUBACK#5; PUBACK#6 97");
-    EXPECT(new_subscriber("#"), "SUBACK 0; PUBLISH retain a=<600>");
+    PUBLISH(d, "b", text_of_length(600), .qos = 1, .retain = true);
+    EXPECT(d, "PUBACK#1; PUBACK#2");
+    PUBLISH(d, "a", text_of_length(700), .qos = 1, .retain = true);
+    EXPECT(d, "PUBACK#3");
+    EXPECT(new_subscriber("#"), "SUBACK 0; PUBLISH retain a=<700>");
+    ck_assert_int_eq(cluster_log_end("mqtt"), 3);
+    ASSERT_CONTAINS(fake_wire_logged(fleet_wire(fleet, COORDINATOR)),
+                    "the message of the client camera for b");
+    ck_assert(has_problem());
+    cluster_pass_ms(302000);
+    ck_assert(!has_problem());
+}
+END_TEST
+
+START_TEST(a_client_that_fills_the_space_leaves_a_reserve_to_others)
+{
+    struct device *camera = CONNECT("camera"), *pump = CONNECT("pump");
+
+    cluster_configure("mqtt.retained.bytes.max", "204800");
+    PUBLISH(camera, "c/1", text_of_length(204700), .qos = 1, .retain = true);
+    EXPECT(camera, "PUBACK#1");
+    PUBLISH(camera, "s/camera", "x", .qos = 1, .retain = true);
+    EXPECT(camera, "PUBACK#2");
+    for (int i = 0; i < 3; i++) { /* each costs 92 of its 200 bytes */
+        PUBLISH(pump, ((const char *[]){"s/1", "s/2", "s/3"})[i], "x", .retain = true);
+        cluster_settle();
+    }
+    EXPECT(new_subscriber("s/#"), "SUBACK 0; PUBLISH retain s/1=x; PUBLISH retain s/2=x");
+}
+END_TEST
+
+static const char *import_message(const char *name, const char *payload, int64_t ahead_ms,
+                                  struct bytes properties)
+{
+    Leat__MqttRetainedRequest q = LEAT__MQTT_RETAINED_REQUEST__INIT;
+    Leat__MqttMessage m = LEAT__MQTT_MESSAGE__INIT, *messages = &m;
+
+    m.name = mqtt_binary(bytes_of(name));
+    m.payload = mqtt_binary(bytes_of(payload));
+    m.properties = mqtt_binary(properties);
+    m.timestamp_ms = cluster_node(COORDINATOR)->now.wall_ms + ahead_ms;
+    q.topic = "mqtt";
+    q.kind = LEAT__MQTT_RETAINED_REQUEST__KIND__IMPORT;
+    q.messages = &messages;
+    q.n_messages = 1;
+    return cluster_call(COORDINATOR, RPC_MQTT_RETAINED, &q);
+}
+
+START_TEST(an_import_replaces_no_newer_message_and_is_not_delivered)
+{
+    struct device *live = cluster_subscribe(CONNECT("live"), "#", 0);
+
+    STORE("a", "new", .retain = true);
+    import_message("a", "old", -60000, LITERAL(""));
+    import_message("b", "old", -60000, LITERAL("\1\1"));
+    import_message("c", "old", 60000, LITERAL(""));
+    STORE("c", "new", .retain = true);
+    EXPECT(live, "PUBLISH a=new; PUBLISH c=new");
+    EXPECT(new_subscriber("#"), "SUBACK 0; PUBLISH retain a=new; PUBLISH retain b=old "
+                                "{0101}; PUBLISH retain c=new");
+}
+END_TEST
+
+START_TEST(an_import_says_what_it_cannot_retain)
+{
+    ASSERT_CONTAINS(import_message("a/+", "x", 0, LITERAL("")), "INVALID_REQUEST");
+    ASSERT_CONTAINS(import_message("a", "x", 0, LITERAL("\1")), "INVALID_REQUEST");
+    ASSERT_CONTAINS(import_message("a", "x", 0, LITERAL("\2\0\0\0\5")),
+                    "INVALID_REQUEST");
+    ASSERT_CONTAINS(import_message("a", text_of_length(MQTT_RETAINED_MESSAGE_MAX + 1), 0,
+                                   LITERAL("")),
+                    "refused=0");
+    cluster_delete_topic("mqtt");
+    ASSERT_CONTAINS(import_message("a", "x", 0, LITERAL("")), "UNKNOWN_TOPIC");
 }
 END_TEST
 
@@ -173,6 +248,72 @@ START_TEST(a_request_for_offsets_fails_without_the_leader_and_can_be_repeated)
 }
 END_TEST
 
+static bool marks_all_as_restored;
+
+bool __wrap_restore_has_marked(const struct batch *b);
+
+bool __wrap_restore_has_marked(const struct batch *b)
+{
+    return marks_all_as_restored;
+}
+
+/* As if the topic had `partitions`, and the clock were `ahead_ms` ahead. */
+static void publish_by_mapping(struct device *d, const char *payload, int32_t partitions,
+                               int64_t ahead_ms)
+{
+    struct topic *t = image_topic(cluster_node(GATEWAY)->image, bytes_of("mqtt"));
+
+    fleet_set_clock(fleet, GATEWAY, ahead_ms);
+    cluster_settle();
+    t->partition_count = partitions;
+    PUBLISH(d, "t", payload, .qos = 1, .id = 1, .retain = true);
+    EXPECT(d, "PUBACK#1");
+    t->partition_count = 3;
+    cluster_pass_ms(SAVE_MS);
+}
+
+START_TEST(records_of_different_partitions_are_retained_in_their_order)
+{
+    static const struct {
+        const char *first;
+        int32_t first_partitions, second_partitions;
+        int64_t second_ahead_ms;
+        bool is_restored;
+        const char *result;
+    } rows[] = {
+        {"1", 3, 1, -20000, false, "SUBACK 0; PUBLISH retain t=1"},
+        {"", 3, 1, -20000, false, "SUBACK 0"},
+        {"1", 3, 1, 0, false, "SUBACK 0; PUBLISH retain t=2"},
+        {"1", 1, 1, -20000, false, "SUBACK 0; PUBLISH retain t=2"},
+        {"1", 1, 3, -20000, false, "SUBACK 0; PUBLISH retain t=2"},
+        {"1", 1, 3, -20000, true, "SUBACK 0; PUBLISH retain t=1"},
+    };
+    struct device *d = CONNECT("a");
+
+    cluster_add_partitions(3);
+    STORE("other", "x", .retain = true);
+    image_topic(cluster_node(COORDINATOR)->image, bytes_of("mqtt"))->is_restored = true;
+    marks_all_as_restored = rows[_i].is_restored;
+    publish_by_mapping(d, rows[_i].first, rows[_i].first_partitions, 0);
+    publish_by_mapping(d, "2", rows[_i].second_partitions, rows[_i].second_ahead_ms);
+    EXPECT(new_subscriber("t"), rows[_i].result);
+}
+END_TEST
+
+START_TEST(all_messages_are_retained_beyond_the_limit_of_versions)
+{
+    struct device *d = CONNECT("a");
+    char name[16];
+
+    for (int i = 0; i < 300; i++) {
+        (void)snprintf(name, sizeof name, "n/%d", i);
+        PUBLISH(d, name, "x", .retain = true);
+    }
+    cluster_pass_ms(30000);
+    ck_assert_uint_eq(cluster_metric(COORDINATOR, METRIC_MQTT_RETAINED), 300);
+}
+END_TEST
+
 static size_t written_records, written_positions;
 
 void __real_mqtt_record_pack(const Leat__MqttRecord *r, struct writer *out);
@@ -211,11 +352,17 @@ void add_tests(TCase *tc)
                    a_subscription_waits_until_acknowledged_retained_messages_are_applied);
     tcase_add_test(tc,
                    a_message_that_is_retained_during_the_pages_comes_once_as_a_record);
-    tcase_add_test(tc, a_retained_message_is_refused_if_it_needs_more_room_than_there_is);
+    tcase_add_test(tc, a_message_without_room_is_stored_and_reported_but_not_retained);
+    tcase_add_test(tc, a_client_that_fills_the_space_leaves_a_reserve_to_others);
+    tcase_add_test(tc, an_import_replaces_no_newer_message_and_is_not_delivered);
+    tcase_add_test(tc, an_import_says_what_it_cannot_retain);
     tcase_add_test(tc, a_retained_message_above_one_mebibyte_is_refused);
     tcase_add_test(tc, a_stored_message_without_room_removes_the_older_one);
     tcase_add_test(tc, a_retained_message_waits_for_its_coordinator_until_the_timeout);
     tcase_add_test(tc, expired_messages_are_removed);
+    tcase_add_loop_test(tc, records_of_different_partitions_are_retained_in_their_order,
+                        0, 6);
+    tcase_add_test(tc, all_messages_are_retained_beyond_the_limit_of_versions);
     tcase_add_test(
         tc, retained_messages_outlive_their_records_and_coordinator_but_not_their_topic);
     tcase_add_test(tc,

@@ -67,28 +67,56 @@ START_TEST(a_device_that_returns_with_a_new_id_stays_online_until_it_dies)
 }
 END_TEST
 
-/* Without a will, or with the same payload for another topic. */
 START_TEST(a_will_replaces_an_old_message_that_a_bridge_has_resent)
 {
+    struct device *bridge =
+        CONNECT("bridge", .broker = LEADER, .is_bridge = _i == 0, .is_3_1_1 = _i == 0);
+
+    cluster_subscribe(bridge, "other",
+                      _i == 0 ? 0
+                              : MQTT_OPTION_NO_LOCAL | MQTT_OPTION_RETAIN_AS_PUBLISHED);
     connect_online("first", GATEWAY);
     drain_gateway();
-    publish_online(CONNECT("bridge", .broker = LEADER, .will = _i ? "offline" : NULL,
-                           .will_topic = "edge", .will_retain = _i));
+    publish_online(bridge);
     expect_state("will=offline", 3);
 }
 END_TEST
 
-START_TEST(a_will_is_stored_on_a_topic_that_devices_share)
+/* It has another will, or none. */
+START_TEST(a_late_will_does_not_replace_the_message_of_any_other_client)
 {
     connect_online("first", GATEWAY);
-    if (_i == 0)
+    if (_i % 2 == 0)
         drain_gateway();
     else
         fleet_freeze(fleet, GATEWAY, true);
-    publish_online(CONNECT("second", .broker = LEADER, .will = "second offline",
-                           .will_retain = true));
-    expect_state("will=offline", 3);
+    publish_online(
+        CONNECT("second", .broker = LEADER, .will = _i / 2 ? "second offline" : NULL));
+    expect_state("will=online", 2);
+    ck_assert_uint_eq(cluster_metric(COORDINATOR, METRIC_MQTT_WILLS_OUTDATED), 1);
     fleet_freeze(fleet, GATEWAY, false);
+}
+END_TEST
+
+START_TEST(a_connection_that_times_out_was_last_alive_at_its_last_packet)
+{
+    struct device *first =
+        CONNECT("first", .will = "offline", .will_retain = true, .keep_alive_s = 2);
+
+    cluster_pass_ms(100);
+    connect_online("second", LEADER);
+    if (_i)
+        device_send(first, MQTT_PINGREQ << 4, LITERAL(""));
+    expect_state(_i ? "will=offline" : "will=online", 1 + _i);
+}
+END_TEST
+
+START_TEST(a_late_will_does_not_undo_a_removal)
+{
+    connect_online("first", GATEWAY);
+    drain_gateway();
+    STORE("will", "", .retain = true);
+    expect_state("SUBACK 0", 2);
 }
 END_TEST
 
@@ -166,12 +194,12 @@ START_TEST(a_delayed_empty_will_clears_no_newer_message)
 }
 END_TEST
 
-START_TEST(a_will_without_the_retain_flag_is_always_stored)
+START_TEST(a_late_will_without_the_retain_flag_is_dropped_too)
 {
     CONNECT("first", .will = "offline");
     drain_gateway();
     connect_online("second", LEADER);
-    expect_state("will=online", 2);
+    expect_state("will=online", 1);
 }
 END_TEST
 
@@ -186,18 +214,33 @@ START_TEST(a_will_does_not_outdate_another)
 }
 END_TEST
 
-START_TEST(a_will_waits_a_limited_time_for_a_message_that_is_being_stored)
+START_TEST(a_will_waits_for_a_message_that_is_being_stored)
 {
     struct device *second = connect_device("second", LEADER);
 
     connect_online("first", GATEWAY);
     drain_gateway();
     cluster_pass_ms(GRACE_MS - 500);
-    LOSE(relay_response);
-    publish_online(second);
-    cluster_pass_ms(_i == 0 ? 1000 : 3000);
+    fleet_hold_disk(fleet, LEADER, true);
+    PUBLISH(second, "will", "online", .qos = 1, .retain = true);
+    cluster_pass_ms(1000);
+    fleet_hold_disk(fleet, LEADER, false);
+    expect_state("will=online", 2);
+}
+END_TEST
+
+START_TEST(a_message_waits_for_a_will_that_is_being_stored)
+{
+    struct device *first = connect_device("first", GATEWAY);
+    struct device *second = connect_device("second", LEADER);
+
+    publish_online(first);
+    LOSE(relay_request);
+    cluster_drop(first);
+    PUBLISH(second, "will", "online", .qos = 1, .retain = true);
+    EXPECT(second, "");
     cluster_lose(NULL);
-    expect_state(_i == 0 ? "will=online" : "will=offline", 2 + _i);
+    expect_state("will=online", 3);
 }
 END_TEST
 
@@ -212,14 +255,18 @@ void add_tests(TCase *tc)
                         0, 6);
     tcase_add_loop_test(tc, a_will_replaces_an_old_message_that_a_bridge_has_resent, 0,
                         2);
-    tcase_add_loop_test(tc, a_will_is_stored_on_a_topic_that_devices_share, 0, 2);
+    tcase_add_loop_test(tc, a_late_will_does_not_replace_the_message_of_any_other_client,
+                        0, 4);
+    tcase_add_loop_test(tc, a_connection_that_times_out_was_last_alive_at_its_last_packet,
+                        0, 2);
+    tcase_add_test(tc, a_late_will_does_not_undo_a_removal);
     tcase_add_loop_test(tc, a_new_coordinator_knows_which_message_is_newer, 0, 2);
     tcase_add_loop_test(tc, the_will_from_a_failed_broker_replaces_only_older_messages, 0,
                         4);
     tcase_add_test(tc, the_end_of_a_connection_counts_from_before_it_is_saved);
     tcase_add_test(tc, a_delayed_empty_will_clears_no_newer_message);
-    tcase_add_test(tc, a_will_without_the_retain_flag_is_always_stored);
+    tcase_add_test(tc, a_late_will_without_the_retain_flag_is_dropped_too);
     tcase_add_test(tc, a_will_does_not_outdate_another);
-    tcase_add_loop_test(
-        tc, a_will_waits_a_limited_time_for_a_message_that_is_being_stored, 0, 2);
+    tcase_add_test(tc, a_will_waits_for_a_message_that_is_being_stored);
+    tcase_add_test(tc, a_message_waits_for_a_will_that_is_being_stored);
 }

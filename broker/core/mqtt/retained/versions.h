@@ -1,0 +1,54 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Decides whether a message may replace the retained one of its MQTT topic: only if it is
+ * not older.
+ *
+ *   - Records of one partition are ordered by their offsets. A record in its key's
+ * present partition is the newest. Other records, and restored ones, go by their
+ * timestamps.
+ *   - A will is as old as the time when its connection was last known to be alive. It is
+ *     compared with the time when another client's message was admitted, by the
+ *     coordinator's clock. Wills and a bridge's copies have no such time.
+ *
+ * The table has the versions that are applied. This file adds those that are admitted or
+ * read but not applied yet, and recent removals. Only a coordinator has them. */
+#pragma once
+
+#include "broker/core/mqtt/sessions/table.h"
+
+/* Of one topic. Zero is empty. */
+struct mqtt_versions {
+    struct map by_name;
+};
+
+void mqtt_versions_release(struct mqtt_versions *all);
+
+/* An ADMIT request: sets `is_will_outdated` or `must_wait`, or else notes its messages. A
+ * will and another client's message for the same name are not stored at the same time,
+ * because the log could order them either way. */
+void mqtt_versions_admit(struct mqtt_versions *all, const struct mqtt_retained_topic *t,
+                         const Leat__MqttRetainedRequest *q, struct instant now,
+                         Leat__MqttRetainedResponse *a);
+
+/* The version of a retained record, which is no longer waited for. `*client_id` is the
+ * beginning of its publisher's id, or NULL; it is valid until the next call. */
+struct retained_version mqtt_versions_identify(struct mqtt_versions *all,
+                                               int32_t partition, const struct batch *b,
+                                               const struct record *r, struct instant now,
+                                               const char **client_id);
+
+/* Whether the name has a newer version than `v`. `home` is its key's present partition.
+ */
+bool mqtt_versions_have_newer(const struct mqtt_versions *all,
+                              const struct mqtt_retained_topic *t, struct bytes name,
+                              const struct retained_version *v, int32_t home,
+                              bool is_restored);
+
+/* `change` replaces its name's version, and is applied as the change with that number. */
+void mqtt_versions_put(struct mqtt_versions *all, const struct mqtt_retained *change,
+                       uint64_t number, int64_t now_ms);
+
+/* Forgets what the table has, now that the changes up to `applied` are there. */
+void mqtt_versions_expire(struct mqtt_versions *all, uint64_t applied, int64_t now_ms);
+/* Until then further names are not noted. */
+bool mqtt_versions_are_many(const struct mqtt_versions *all);
