@@ -84,3 +84,42 @@ bool read_position_rewind(struct read_position *p, int32_t epoch, int64_t end,
         p->origin = to;
     return ours >= 0 || epoch <= 0;
 }
+
+struct read_place read_place_at(int64_t offset, int32_t epoch)
+{
+    return (struct read_place){.offset = offset, .epoch = epoch, .older_end = offset};
+}
+
+struct read_position read_place_load(const struct read_place *place)
+{
+    return (struct read_position){.offset = place->offset,
+                                  .epoch = place->epoch,
+                                  .older = {{place->older_end, place->older_epoch}},
+                                  .older_count = place->older_epoch > 0,
+                                  .origin =
+                                      place->older_epoch > 0 ? 0 : place->older_end};
+}
+
+void read_place_store(struct read_place *place, const struct read_position *at)
+{
+    const struct read_epoch older =
+        at->older_count > 0 ? at->older[at->older_count - 1] : (struct read_epoch){0};
+
+    *place = (struct read_place){.offset = at->offset,
+                                 .epoch = at->epoch,
+                                 .older_epoch = older.epoch,
+                                 .older_end = older.epoch > 0 ? older.end : at->origin};
+}
+
+void read_place_advance(struct read_place *place, int64_t next, int32_t epoch)
+{
+    struct read_position at;
+
+    if (epoch == place->epoch) {
+        place->offset = next > place->offset ? next : place->offset;
+        return;
+    }
+    at = read_place_load(place);
+    read_position_advance(&at, next, epoch);
+    read_place_store(place, &at);
+}

@@ -43,3 +43,23 @@ int32_t read_position_epoch_at(const struct read_position *p, int64_t offset);
  * record that the reader may have missed. */
 bool read_position_rewind(struct read_position *p, int32_t epoch, int64_t end,
                           int64_t log_start);
+
+/* What HTTP cursors and MQTT sessions store of a read_position. */
+struct read_place {
+    int64_t offset;
+    int32_t epoch;
+    /* The epoch that was read before `epoch`, and its end. If there is none (0),
+     * `older_end` is the origin. */
+    int32_t older_epoch;
+    int64_t older_end;
+    /* 1: `epoch` is that of a group's commit, and no leader has checked it yet. */
+    int32_t unverified;
+};
+
+/* Of a reader that begins there. `epoch` is that of the record before, or 0. */
+struct read_place read_place_at(int64_t offset, int32_t epoch);
+struct read_position read_place_load(const struct read_place *place);
+/* Clears `unverified`. */
+void read_place_store(struct read_place *place, const struct read_position *at);
+/* As read_position_advance. */
+void read_place_advance(struct read_place *place, int64_t next, int32_t epoch);

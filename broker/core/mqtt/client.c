@@ -108,7 +108,7 @@ struct mqtt_client *mqtt_client_new(struct node *n, const struct mqtt_client_opt
                   .current = writer_growing(),
                   .intents = writer_growing()},
         .outbox.receive_max = connect->receive_max,
-        .subscriber = {.codes = writer_growing(),
+        .subscriber = {.acks = writer_growing(),
                        .reloaded = writer_growing(),
                        .after = writer_growing(),
                        .page_end = writer_growing(),

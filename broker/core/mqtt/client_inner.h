@@ -51,7 +51,7 @@ struct mqtt_inbox {
     size_t at;                      /* in `current` */
     struct mqtt_work *work;         /* the messages that are being stored, or NULL */
     bool is_advancing;
-    uint32_t *ids; /* of QoS 2 messages with their states, sorted */
+    struct mqtt_inbox_id *ids; /* of QoS 2 messages, sorted */
     size_t id_count;
     struct writer intents; /* a packed MqttProgress that has only these */
 };
@@ -123,6 +123,8 @@ struct bytes mqtt_outbox_missing_retained(const struct mqtt_client *c);
 void mqtt_outbox_reload_retained(struct mqtt_client *c, const Leat__MqttMessage *m);
 /* Whether an unacknowledged message is of that topic. */
 bool mqtt_outbox_needs(const struct mqtt_client *c, const struct mqtt_topic *t);
+/* The same, or a queued one. */
+bool mqtt_outbox_has_pending(const struct mqtt_client *c, const struct mqtt_topic *t);
 /* Ends the exchanges whose records are gone. */
 void mqtt_outbox_drop_missing(struct mqtt_client *c);
 /* As much as the client and the socket take. */
@@ -154,7 +156,7 @@ struct mqtt_subscription {
     struct bytes filter;       /* behind the structure */
 };
 
-/* hub.c: what the client's subscriptions make of the present record. */
+/* match.c: what the client's subscriptions make of the present record. */
 struct mqtt_match {
     uint64_t number;
     struct mqtt_interest *interest;
@@ -169,13 +171,10 @@ struct mqtt_subscriber {
     size_t counted_bytes, new_levels; /* subscriber_memory.c */
     SLIST_HEAD(, mqtt_interest) interests;
 
-    /* A SUBSCRIBE, an UNSUBSCRIBE or the resumed session, waits for offsets and then for
-     * a save. */
+    /* SUBSCRIBE and UNSUBSCRIBE packets, or the resumed session, wait for offsets and
+     * then for a save. */
     bool is_subscribing, is_located;
-    enum mqtt_type asked_by;
-    uint16_t packet_id; /* 0: there is no packet to answer */
-    struct writer codes;
-    const char *why;
+    struct writer acks; /* the packets that answer them */
     int64_t deadline_ms;
     uint64_t save;
     struct mqtt_interest *asked;
@@ -200,15 +199,18 @@ struct mqtt_subscriber {
     STAILQ_ENTRY(mqtt_client) served_link;
 };
 
-/* SUBSCRIBE or UNSUBSCRIBE. It ends in mqtt_inbox_advance, perhaps inside the call. */
+/* SUBSCRIBE or UNSUBSCRIBE. mqtt_subscriber_begin follows one or several. */
 void mqtt_subscriber_take(struct mqtt_client *c, const struct mqtt_frame *frame);
+/* Parks the cursors until all interests have their offsets. It ends in
+ * mqtt_inbox_advance, perhaps inside the call. */
+void mqtt_subscriber_begin(struct mqtt_client *c);
 /* Takes the next step that is possible. */
 void mqtt_subscriber_continue(struct mqtt_client *c);
-/* Its cursors stand still, so that what is under way comes before newer records. */
-bool mqtt_subscriber_is_held(const struct mqtt_client *c);
-bool mqtt_subscriber_wants_records(const struct mqtt_client *c);
 int64_t mqtt_subscription_start(const struct mqtt_subscription *sub,
                                 const struct mqtt_topic *t, int32_t partition);
+/* The partition has lost its records from `end` on. */
+void mqtt_subscriber_cut_starts(const struct mqtt_interest *in, int32_t partition,
+                                int64_t end);
 /* The connection ends: nothing more is asked or answered. */
 void mqtt_subscriber_stop(struct mqtt_client *c);
 void mqtt_subscriber_tick(struct mqtt_client *c, bool has_new_metadata);
@@ -236,8 +238,6 @@ void mqtt_subscription_add_start(struct mqtt_subscription *sub, struct mqtt_star
  */
 struct mqtt_error mqtt_subscriber_admit(struct mqtt_client *c, struct bytes filter,
                                         bool is_resumed);
-/* Holds the cursors until all interests have their offsets. */
-void mqtt_subscriber_begin(struct mqtt_client *c, uint16_t packet_id);
 
 /* ---- subscriber_memory.c ---- */
 

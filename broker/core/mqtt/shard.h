@@ -17,7 +17,7 @@ struct mqtt_shard {
     size_t active;         /* clients that have not ended */
     bool is_draining;
 
-    /* hub.c */
+    /* delivery/hub.h */
     struct map topics; /* by name; they stay */
     struct mqtt_trie subscriptions;
     size_t trie_bytes;                 /* as counted in the memory budget */

@@ -22,27 +22,6 @@ uint32_t cursor_topic(const struct uuid *id)
     return load_u32(id->id);
 }
 
-struct read_position cursor_place_load(const struct cursor_place *place)
-{
-    return (struct read_position){.offset = place->offset,
-                                  .epoch = place->epoch,
-                                  .older = {{place->older_end, place->older_epoch}},
-                                  .older_count = place->older_epoch > 0,
-                                  .origin =
-                                      place->older_epoch > 0 ? 0 : place->older_end};
-}
-
-void cursor_place_store(struct cursor_place *place, const struct read_position *at)
-{
-    const struct read_epoch older =
-        at->older_count > 0 ? at->older[at->older_count - 1] : (struct read_epoch){0};
-
-    *place = (struct cursor_place){.offset = at->offset,
-                                   .epoch = at->epoch,
-                                   .older_epoch = older.epoch,
-                                   .older_end = older.epoch > 0 ? older.end : at->origin};
-}
-
 /* Takes a number off the front, and the separator after it if there is one. */
 static bool cursor_take_number(struct bytes *text, char separator, int64_t max,
                                int64_t *out)
@@ -95,10 +74,10 @@ static bool cursor_add_entry(struct cursor *cursor, int64_t key, int64_t value)
 
 static void cursor_fill_omitted(struct cursor *cursor)
 {
-    struct cursor_place previous = {0};
+    struct read_place previous = {0};
 
     for (size_t i = 0; i < cursor->count; i++) {
-        struct cursor_place *at = &cursor->positions[i].at;
+        struct read_place *at = &cursor->positions[i].at;
 
         if (at->epoch < 0)
             at->epoch = previous.epoch;
@@ -140,7 +119,7 @@ bool cursor_parse(struct bytes text, struct cursor *out)
     return out->count > 0;
 }
 
-static int64_t cursor_field_value(const struct cursor_place *at, enum cursor_field field)
+static int64_t cursor_field_value(const struct read_place *at, enum cursor_field field)
 {
     const int64_t values[] = {[CURSOR_OFFSET] = at->offset,
                               [CURSOR_EPOCH] = at->epoch,

@@ -16,23 +16,7 @@
 
 enum { CURSOR_PARTITIONS_MAX = 1000 }; /* so that it fits into a URL and a header */
 
-/* What a cursor stores of a read_position. */
-struct cursor_place {
-    int64_t offset;
-    int32_t epoch;
-    /* The epoch that was read before `epoch`, and its end. If there is none (0),
-     * `older_end` is the origin. */
-    int32_t older_epoch;
-    int64_t older_end;
-    /* 1: `epoch` is that of a group's commit, and no leader has checked it yet. */
-    int32_t unverified;
-};
-
-struct read_position cursor_place_load(const struct cursor_place *place);
-/* Clears `unverified`. */
-void cursor_place_store(struct cursor_place *place, const struct read_position *at);
-
-/* The members of struct cursor_place. Clients store the numbers. */
+/* The members of struct read_place. Clients store the numbers. */
 enum cursor_field {
     CURSOR_OFFSET,
     CURSOR_EPOCH,
@@ -46,7 +30,7 @@ struct cursor {
     size_t count;
     struct cursor_position {
         int32_t partition; /* ascending */
-        struct cursor_place at;
+        struct read_place at;
     } positions[CURSOR_PARTITIONS_MAX];
 };
 

@@ -1,15 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "broker/core/rest/reading.h"
 
-#include "broker/core/gateway/open_batch.h"
-#include "broker/core/gateway/shared_fetch.h"
-#include "broker/core/metadata/image.h"
+#include "broker/core/gateway/partition_fetch.h"
 #include "broker/core/rest/reading_share.h"
-#include "broker/core/shard/lease.h"
 #include "proto/base/amount.h"
 #include "proto/base/json_string.h"
-#include "proto/base/mark.h"
-#include "proto/reader/partition_reader.h"
 #include "proto/record/marker.h"
 
 #include <inttypes.h>
@@ -19,9 +14,7 @@ enum {
     LARGE_RECORD_BYTES = 256 * 1024,     /* it comes first in its output */
     RECORD_FRAMING_BYTES = 7,            /* at least, in a batch */
     OUTPUT_BYTES_MIN = READING_BYTES / 16,
-    RELAY_MARGIN_MS = 3000,
     HEADER_OUTPUT_BYTES = 32, /* {"name":"","value":null} */
-    EPOCH_WAIT_MS = 3000,     /* for metadata with a position's leader epoch */
     SHARES_MIN = 16,          /* of a fetch, unless fewer partitions have records */
 };
 
@@ -149,10 +142,20 @@ static enum status reading_admit_record(struct reading *r,
 
 /* ---- fetching ---- */
 
+/* One partition's result. */
 struct partition_share {
+    struct fetch_reader reader;
+    struct reading *reading;
+    struct reading_partition *partition;
     int64_t records;
-    size_t until_bytes; /* of the output */
+    size_t until_bytes;                 /* of the output */
+    size_t stored_bytes, decoded_bytes; /* of the present batch */
 };
+
+static struct partition_share *reading_share_of(struct fetch_reader *reader)
+{
+    return container_of(reader, struct partition_share, reader);
+}
 
 static bool reading_has_room(const struct reading *r, const struct partition_share *share)
 {
@@ -161,79 +164,59 @@ static bool reading_has_room(const struct reading *r, const struct partition_sha
            reading_output_bytes(r) < r->output_max;
 }
 
-static void reading_advance(struct reading_partition *p, int64_t next, int32_t epoch)
+static bool reading_wants_batch(struct fetch_reader *reader)
 {
-    struct read_position at = cursor_place_load(&p->at);
+    const struct partition_share *share = reading_share_of(reader);
 
-    read_position_advance(&at, next, epoch);
-    cursor_place_store(&p->at, &at);
+    return reading_has_room(share->reading, share) &&
+           share->reading->decoded_bytes < DECODED_BYTES_MAX;
 }
 
-/* AGAIN: there was no room for all of it. */
-static enum status reading_take_batch(struct reading *r, struct reading_partition *p,
-                                      struct bytes data, struct partition_share *share)
+static void reading_on_batch(struct fetch_reader *reader, const struct read_batch *b,
+                             size_t decoded_bytes)
 {
-    struct iterate it;
-    struct record record;
-    enum status status = gateway_open_batch(r->call->gateway.node, &it, data);
-    enum status stop = STATUS_OK;
-    size_t decoded;
+    struct partition_share *share = reading_share_of(reader);
+    struct reading *r = share->reading;
+
+    if (batch_role_of(&b->header) != BATCH_SKIPPED)
+        r->batch_bytes = b->data.len;
+    if (decoded_bytes == 0)
+        r->call->gateway.carrier->used.fetched += b->data.len;
+    r->decoded_bytes += decoded_bytes;
+    share->stored_bytes = b->data.len;
+    share->decoded_bytes = decoded_bytes;
+}
+
+/* AGAIN: there is no room for it. */
+static enum status reading_on_record(struct fetch_reader *reader, const struct batch *b,
+                                     const struct record *record)
+{
+    struct partition_share *share = reading_share_of(reader);
+    struct reading_partition *p = share->partition;
+    struct reading *r = share->reading;
+    const struct held_record held = {*record, p->partition, batch_is_transactional(b),
+                                     p->at, r->records_left};
+    const enum status status =
+        reading_has_room(r, share)
+            ? reading_admit_record(r, p, record, share->decoded_bytes)
+            : STATUS_AGAIN;
 
     if (status)
-        return status == STATUS_RECORD_LIST_TOO_LARGE ? STATUS_MESSAGE_TOO_LARGE : status;
-    decoded = reader_left(&it.reader) + BATCH_HEADER;
-    r->decoded_bytes += decoded;
-    while (!(status = iterate_next(&it, &record))) {
-        const struct held_record held = {record, p->partition,
-                                         batch_is_transactional(&it.batch), p->at,
-                                         r->records_left};
-
-        if (record.offset < p->at.offset)
-            continue;
-        stop = reading_has_room(r, share) ? reading_admit_record(r, p, &record, decoded)
-                                          : STATUS_AGAIN;
-        if (stop)
-            break;
-        reading_advance(p, record.offset + 1, it.batch.leader_epoch);
-        share->records--;
-        r->records_left--;
-        /* Quotas count stored bytes, as for other consumers. */
-        r->call->gateway.carrier->used.fetched +=
-            reading_record_bytes(&record) * data.len / decoded + 1;
-        reading_deliver(r, &held);
-    }
-    if (status == STATUS_AGAIN) /* compaction may have left a gap at the end */
-        reading_advance(p, batch_next_offset(&it.batch), it.batch.leader_epoch);
-    gateway_close_batch(r->call->gateway.node, &it);
-    return status == STATUS_AGAIN ? STATUS_OK : status ? status : stop;
+        return status;
+    read_place_advance(&p->at, record->offset + 1, b->leader_epoch);
+    share->records--;
+    r->records_left--;
+    /* Quotas count stored bytes, as for other consumers. */
+    r->call->gateway.carrier->used.fetched +=
+        reading_record_bytes(record) * share->stored_bytes / share->decoded_bytes + 1;
+    reading_deliver(r, &held);
+    return STATUS_OK;
 }
 
-static enum status reading_take_batches(struct reading *r, struct reading_partition *p,
-                                        const Leat__FetchResult *result,
-                                        struct bytes data)
+static enum status reading_on_unreadable(struct fetch_reader *reader,
+                                         const struct batch *b, enum status status)
 {
-    struct partition_share share = {(int64_t)r->share_count,
-                                    reading_output_bytes(r) + r->share_bytes};
-    struct partition_reader reader = partition_reader_of(result, data, p->at.offset);
-    enum status status = STATUS_OK;
-    struct read_batch b;
-
-    while (!status && reading_has_room(r, &share) &&
-           r->decoded_bytes < DECODED_BYTES_MAX &&
-           !(status = partition_reader_next(&reader, &b))) {
-        if (batch_role_of(&b.header) != BATCH_SKIPPED)
-            r->batch_bytes = b.data.len;
-        if (!batch_checksum_ok(&b.header, b.data)) {
-            status = STATUS_CORRUPT_MESSAGE;
-        } else if (b.role == BATCH_DELIVERED) {
-            status = reading_take_batch(r, p, b.data, &share);
-        } else if (p->at.offset < reader.offset) {
-            reading_advance(p, reader.offset, b.header.leader_epoch);
-            r->call->gateway.carrier->used.fetched += b.data.len;
-        }
-    }
-    partition_reader_release(&reader);
-    return status == STATUS_AGAIN ? STATUS_OK : status;
+    return status == STATUS_RECORD_LIST_TOO_LARGE ? STATUS_MESSAGE_TOO_LARGE : status;
 }
 
 static void reading_extend_range(struct reading_range *range, int64_t from, int64_t to)
@@ -246,67 +229,26 @@ static void reading_extend_range(struct reading_range *range, int64_t from, int6
         range->to = to;
 }
 
-/* NULL if the topic has been deleted. */
-static const struct image_partition *reading_metadata(const struct reading *r,
-                                                      const struct reading_partition *p)
-{
-    const struct topic *topic =
-        image_topic_by_id(r->call->gateway.node->image, r->topic_id);
-
-    return topic != NULL && p->partition < topic->partition_count
-               ? &topic->partitions[p->partition]
-               : NULL;
-}
-
-static void reading_rewind(const struct reading *r, struct reading_partition *p,
-                           const Leat__FetchResult *result)
-{
-    const struct image_partition *known = reading_metadata(r, p);
-    const int64_t before = p->at.offset;
-    const bool is_commit = p->at.unverified > 0;
-    struct read_position at = cursor_place_load(&p->at);
-
-    /* A commit may name an epoch without records, or another cluster's. So unless there
-     * was an unclean election, it goes back no further than the leader says. */
-    if (is_commit && known != NULL && known->unclean_epoch == 0)
-        at.origin = before;
-    read_position_rewind(&at, result->diverging_epoch, result->diverging_end,
-                         result->log_start);
-    if (is_commit)
-        at.origin = 0; /* where the group began is unknown */
-    cursor_place_store(&p->at, &at);
-    reading_extend_range(&p->rewound, p->at.offset, before);
-}
-
 static enum status reading_take_result(struct reading *r, struct reading_partition *p,
                                        const Leat__FetchResult *result, struct bytes data)
 {
+    static const struct fetch_reader_ops ops = {reading_wants_batch, reading_on_batch,
+                                                reading_on_record, reading_on_unreadable};
+    struct partition_share share = {.reader = {&ops, r->call->gateway.node, r->topic_id,
+                                               &p->at, &p->epoch_retries, true},
+                                    .reading = r,
+                                    .partition = p,
+                                    .records = (int64_t)r->share_count,
+                                    .until_bytes =
+                                        reading_output_bytes(r) + r->share_bytes};
     const int64_t before = p->at.offset;
-    enum status status = (enum status)result->error;
+    const enum read_verdict verdict = read_verdict_of(result, before);
+    const enum status status = fetch_take_result(&share.reader, result, data);
 
-    switch (read_verdict_of(result, before)) {
-    case READ_DELETED:
-        reading_extend_range(&p->skipped, before, result->log_start);
-        p->at = (struct cursor_place){.offset = result->log_start};
-        status = STATUS_OK;
-        break;
-    case READ_FAILED:
-        if (status == STATUS_UNKNOWN_LEADER_EPOCH ||
-            status == STATUS_FENCED_LEADER_EPOCH) {
-            status = STATUS_NOT_LEADER;
-            p->epoch_retries += lease_may_answer(r->call->gateway.node) &&
-                                !node_image_is_behind(r->call->gateway.node);
-        }
-        break;
-    case READ_DIVERGED: reading_rewind(r, p, result); break;
-    case READ_BATCHES:
-        if (p->at.epoch == 0 && result->previous_epoch > 0)
-            p->at.epoch = result->previous_epoch;
-        p->epoch_retries = 0;
-        p->at.unverified = 0;
-        status = reading_take_batches(r, p, result, data);
-        break;
-    }
+    if (verdict == READ_DELETED)
+        reading_extend_range(&p->skipped, before, p->at.offset);
+    if (verdict == READ_DIVERGED)
+        reading_extend_range(&p->rewound, p->at.offset, before);
     if (p->at.offset != before || result->diverging_epoch != 0)
         p->advanced_at = ++r->advances;
     p->has_more = !status && p->at.offset < read_end_of(result, r->read_committed);
@@ -467,9 +409,7 @@ static void reading_take_shared_answer(struct reading *r, const struct gateway_s
 
 static void reading_on_fetched(struct gateway_call *g, struct gateway_step *s)
 {
-    const Leat__FetchResponse *answer = GATEWAY_ANSWER(Leat__FetchResponse, s);
-    const Leat__FetchTopicResult *topic =
-        !s->request.status && answer->n_topics == 1 ? answer->topics[0] : NULL;
+    const Leat__FetchTopicResult *topic = fetch_topic_result(s);
     struct reading *r = s->ctx;
     const struct bytes payload = topic != NULL ? gateway_payload(s) : (struct bytes){0};
     /* A larger record reserves for itself, once it is known to fit beside its batch. */
@@ -518,22 +458,6 @@ static void reading_on_fetched(struct gateway_call *g, struct gateway_step *s)
     }
 }
 
-/* The epoch that the leader must have. A deposed one lacks the records of later epochs,
- * and would report a divergence. If the position's epoch stays unknown to a broker that
- * the controller hears, as after a restore of the volumes, the divergence is real. */
-static int32_t reading_leader_epoch(const struct reading *r,
-                                    const struct reading_partition *p)
-{
-    const struct image_partition *known = reading_metadata(r, p);
-
-    if (known == NULL || p->at.epoch == 0)
-        return 0;
-    return p->at.epoch > known->leader_epoch &&
-                   p->epoch_retries < EPOCH_WAIT_MS / ROUTE_RETRY_MS
-               ? p->at.epoch
-               : known->leader_epoch;
-}
-
 static int32_t reading_leader(const struct reading *r, const struct reading_partition *p)
 {
     const struct node *n = r->call->gateway.node;
@@ -551,94 +475,30 @@ static bool reading_is_due(const struct reading *r, const struct reading_partiti
                (reading_leader(r, p) == reading_leader(r, &r->partitions[r->first]));
 }
 
-/* A leader serves partitions in the order of the request, from some place on. In a fixed
- * order, the first one behind many idle ones would get most of every fetch. */
-static void reading_shuffle(struct prng *random, Leat__FetchTopic *topic)
-{
-    for (size_t left = topic->n_partitions; left > 1; left--) {
-        const size_t at = (size_t)prng_below(random, left);
-        Leat__FetchPartition *chosen = topic->partitions[at];
-
-        topic->partitions[at] = topic->partitions[left - 1];
-        topic->partitions[left - 1] = chosen;
-    }
-}
-
-/* A fetch of the partitions of one leader that are due. */
-struct reading_request {
-    Leat__FetchRequest header;
-    Leat__FetchTopic topic, *topics;
-    bool is_permitted; /* by the leader, under the present metadata */
-    struct writer key; /* empty: it is not shared */
-    struct arena scratch;
-};
-
-static void reading_prepare(struct reading *r, struct reading_request *q, int32_t leader,
-                            bool only_with_more)
-{
-    *q = (struct reading_request){.header = LEAT__FETCH_REQUEST__INIT,
-                                  .topic = LEAT__FETCH_TOPIC__INIT,
-                                  .topics = &q->topic,
-                                  .is_permitted = true,
-                                  .key = writer_growing()};
-    q->topic.name = answer_constant(r->call->names[0]);
-    q->topic.topic_id = (ProtobufCBinaryData){UUID_BYTES, r->topic_id.id};
-    q->topic.partitions =
-        gateway_messages(&q->scratch, &leat__fetch_partition__descriptor, r->count);
-    for (const struct reading_partition *p = r->partitions; p < r->partitions + r->count;
-         p++) {
-        Leat__FetchPartition *partition = q->topic.partitions[q->topic.n_partitions];
-
-        if (!reading_is_due(r, p, only_with_more) || reading_leader(r, p) != leader)
-            continue;
-        partition->partition = p->partition;
-        partition->offset = p->at.offset;
-        partition->last_epoch = PLANT(57) ? 0 : p->at.epoch;
-        partition->leader_epoch = reading_leader_epoch(r, p);
-        q->is_permitted &= p->permitted_at == reading_metadata_version(r);
-        q->topic.n_partitions++;
-    }
-    q->header.min_bytes = 1;
-    q->header.wants_previous_epoch = true;
-    q->header.read_committed = r->read_committed;
-    q->header.topics = &q->topics;
-    q->header.n_topics = 1;
-    if (q->is_permitted && reading_may_share(r)) {
-        write_bytes(&q->key, &leader, sizeof leader);
-        rpc_pack(&q->header.base, &q->key);
-        CHECK(!q->key.failed);
-    }
-}
-
-/* Without `may_start` it only joins a fetch that is under way. A stream's fetch of its
- * own does not wait, so that the next one can be shared. */
+/* Fetches the partitions of one leader that are due. Without `may_start` it only joins a
+ * fetch that is under way. A stream's fetch of its own does not wait, so that the next
+ * one can be shared. */
 static void reading_send(struct reading *r, int32_t leader, int64_t wait_ms,
                          bool only_with_more, bool may_start)
 {
-    struct gateway_call *g = &r->call->gateway;
-    struct reading_request q;
     struct gateway_step *s = NULL;
-    struct bytes key;
+    bool is_permitted = true; /* by the leader, under the present metadata */
+    struct fetch_request q;
 
-    reading_prepare(r, &q, leader, only_with_more);
-    key = (struct bytes){q.key.data, q.key.len};
-    if (key.len > 0)
-        s = shared_fetch_join(g, key, reading_on_fetched);
-    if (s == NULL && may_start) {
-        const struct gateway_message m = {.to = leader,
-                                          .api = RPC_FETCH,
-                                          .header = &q.header.base,
-                                          .timeout_ms = wait_ms + RELAY_MARGIN_MS};
-
-        for (size_t i = 0; i < q.topic.n_partitions; i++)
-            q.topic.partitions[i]->max_bytes = (uint32_t)r->share_bytes;
-        reading_shuffle(&g->node->random, &q.topic);
-        q.header.max_wait_ms =
-            r->shares_fetches && !q.is_permitted ? 0 : (int32_t)wait_ms;
-        q.header.max_bytes = (uint32_t)r->budget;
-        s = key.len > 0 ? shared_fetch_start(g, key, &m, reading_on_fetched)
-                        : gateway_send(g, &m, reading_on_fetched);
+    fetch_request_init(&q, &r->call->gateway, leader, r->call->names[0], &r->topic_id,
+                       r->count, r->read_committed);
+    for (const struct reading_partition *p = r->partitions; p < r->partitions + r->count;
+         p++) {
+        if (!reading_is_due(r, p, only_with_more) || reading_leader(r, p) != leader)
+            continue;
+        fetch_request_add(&q, p->partition, &p->at, p->epoch_retries);
+        is_permitted &= p->permitted_at == reading_metadata_version(r);
     }
+    if (is_permitted && reading_may_share(r))
+        s = fetch_request_share(&q, reading_on_fetched);
+    if (s == NULL && may_start)
+        s = fetch_request_send(&q, r->shares_fetches && !is_permitted ? 0 : wait_ms,
+                               r->budget, r->share_bytes, reading_on_fetched);
     if (s != NULL) {
         s->ctx = r;
         r->fetches++;
@@ -650,8 +510,7 @@ static void reading_send(struct reading *r, int32_t leader, int64_t wait_ms,
             p->permitted_at = reading_metadata_version(r); /* until it fails */
         }
     }
-    writer_release(&q.key);
-    arena_release(&q.scratch);
+    fetch_request_release(&q);
 }
 
 /* Joining needs no memory. A partition that is still due afterwards had no fetch to join.

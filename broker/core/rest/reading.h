@@ -20,7 +20,7 @@ struct reading_range {
 struct reading_partition {
     int32_t partition;
     unsigned epoch_retries; /* fetches that failed because at.epoch is not known yet */
-    struct cursor_place at;
+    struct read_place at;
     struct reading_range skipped; /* deleted before they were read */
     struct reading_range rewound; /* read again, because the log has diverged */
     bool has_more;                /* by the last fetch */

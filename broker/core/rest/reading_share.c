@@ -32,7 +32,7 @@ bool reading_may_share(const struct reading *r)
 }
 
 static void reading_share_put_position(struct writer *key, int32_t partition,
-                                       const struct cursor_place *at)
+                                       const struct read_place *at)
 {
     const int64_t numbers[] = {partition,       at->offset,    at->epoch,
                                at->older_epoch, at->older_end, at->unverified};

@@ -20,7 +20,7 @@ struct held_record {
     int32_t partition;
     bool is_transactional;
     /* The reading's, before this record. */
-    struct cursor_place before;
+    struct read_place before;
     int64_t records_left;
 };
 

@@ -406,9 +406,8 @@ void mqtt_outbox_reload_retained(struct mqtt_client *c, const Leat__MqttMessage 
     struct mqtt_exchange *x = outbox_first_named(&c->outbox);
 
     CHECK(x != NULL);
-    /* A newer one follows as a record, unless it has QoS 0. */
-    if (m == NULL ||
-        ((m->partition != x->partition || m->offset != x->offset) && m->qos > 0)) {
+    /* A newer one follows as a record. */
+    if (m == NULL || m->partition != x->partition || m->offset != x->offset) {
         outbox_give_up(c, x);
         return;
     }
@@ -423,6 +422,14 @@ bool mqtt_outbox_needs(const struct mqtt_client *c, const struct mqtt_topic *t)
     return false;
 }
 
+bool mqtt_outbox_has_pending(const struct mqtt_client *c, const struct mqtt_topic *t)
+{
+    for (size_t i = 0; i < c->outbox.count; i++)
+        if (outbox_at(&c->outbox, i)->delivery->topic == t)
+            return true;
+    return mqtt_outbox_needs(c, t);
+}
+
 void mqtt_outbox_drop_missing(struct mqtt_client *c)
 {
     struct mqtt_outbox *o = &c->outbox;
@@ -432,7 +439,8 @@ void mqtt_outbox_drop_missing(struct mqtt_client *c)
         const struct mqtt_interest *in = outbox_source(c, x->topic, x->generation);
 
         if (x->phase == EXCHANGE_MISSING &&
-            (in == NULL || in->is_denied || in->cursors[x->partition].next > x->offset ||
+            (in == NULL || in->is_denied ||
+             mqtt_interest_position(in, x->partition) > x->offset ||
              in->cursors[x->partition].sent_below <= x->offset))
             i -= outbox_give_up(c, x);
     }
@@ -495,6 +503,10 @@ static bool outbox_publish(struct mqtt_client *c, struct mqtt_queued item,
                        (struct bytes){more->data, more->len});
     if (packet.bytes > c->peer.packet_bytes_max) {
         metric_add(c->node->o.metrics, METRIC_MQTT_SKIPPED, 1);
+        node_log(
+            c->node, LOG_LEVEL_WARN, "mqtt.undelivered",
+            "a packet of %zu bytes exceeds the Maximum Packet Size of the client %.256s",
+            packet.bytes, c->id);
         return false;
     }
     if (!c->is_closed)
@@ -595,7 +607,6 @@ void mqtt_outbox_send(struct mqtt_client *c)
             outbox_publish_exchange(c, x);
         }
     }
-    mqtt_hub_seek_missing(c);
     mqtt_subscriber_continue(c);
 }
 
@@ -694,7 +705,7 @@ void mqtt_outbox_load(struct mqtt_client *c, const Leat__MqttProgress *p)
         const Leat__MqttOutgoing *out = p->outgoing[i];
         struct mqtt_interest *in = mqtt_progress_interest(c, p, out->position);
         const bool is_readable =
-            in != NULL && (uint32_t)out->partition < (uint32_t)in->topic->live.count;
+            in != NULL && (uint32_t)out->partition < (uint32_t)in->topic->count;
         struct mqtt_queued item = {NULL, (uint8_t)out->qos, out->is_retained,
                                    outbox_copy_identifiers(mqtt_bytes(out->identifiers))};
         enum exchange_phase phase =

@@ -6,10 +6,14 @@
 #include "broker/core/mqtt/client_inner.h"
 
 #include "broker/core/gateway/offset_lookup.h"
+#include "broker/core/mqtt/delivery/order.h"
 #include "broker/core/mqtt/publishing/messages.h"
+#include "broker/core/mqtt/sessions/position.h"
+#include "broker/core/shard/metrics.h"
 #include "broker/core/settings/config.h"
 #include "broker/core/settings/levels.h"
 #include "broker/core/shard/permit.h"
+#include "proto/base/amount.h"
 #include "proto/base/check.h"
 #include "proto/base/mark.h"
 #include "proto/base/memory.h"
@@ -24,6 +28,7 @@ enum {
     PARTITIONS_MAX = 10000,        /* likewise */
     STARTS_MAX = 16384,            /* beyond them a new filter also matches the backlog */
     METADATA_RETRY_MS = 20,
+    LOGGED_FILTER_BYTES = 128,
 };
 
 /* ---- subscriptions ---- */
@@ -107,6 +112,20 @@ int64_t mqtt_subscription_start(const struct mqtt_subscription *sub,
             sub->starts[i].generation == t->generation)
             return sub->starts[i].offset;
     return 0;
+}
+
+void mqtt_subscriber_cut_starts(const struct mqtt_interest *in, int32_t partition,
+                                int64_t end)
+{
+    const struct mqtt_subscriber *s = &in->client->subscriber;
+    const struct mqtt_subscription *sub;
+
+    for (size_t i = 0;
+         s->start_count > 0 && (sub = map_next(&s->subscriptions, &i)) != NULL;)
+        for (uint32_t k = 0; k < sub->start_count; k++)
+            if (sub->starts[k].topic == in->topic &&
+                sub->starts[k].partition == partition && sub->starts[k].offset > end)
+                sub->starts[k].offset = end;
 }
 
 static struct mqtt_rules_walk subscriber_rules(const struct mqtt_client *c)
@@ -231,17 +250,17 @@ struct mqtt_error mqtt_subscriber_admit(struct mqtt_client *c, struct bytes filt
     if (e.reason)
         return e;
     SLIST_FOREACH (in, &c->subscriber.interests, of_client)
-        partitions += in->topic->live.count;
+        partitions += in->topic->count;
     while (mqtt_rules_next_topic(&walk, filter, &name)) {
         struct mqtt_topic *t = mqtt_hub_topic(c->shard, name);
 
         if (mqtt_interest_find(c, t) == NULL &&
-            (partitions += t->live.count) > PARTITIONS_MAX && !is_resumed)
+            (partitions += t->count) > PARTITIONS_MAX && !is_resumed)
             return (struct mqtt_error){
                 MQTT_QUOTA_EXCEEDED,
                 "the filters of a session may span 10,000 partitions"};
         if (mqtt_interest_find(c, t) == NULL && !is_resumed &&
-            !mqtt_subscriber_reserve(c, (size_t)t->live.count * sizeof *in->cursors))
+            !mqtt_subscriber_reserve(c, (size_t)t->count * sizeof *in->cursors))
             return (struct mqtt_error){MQTT_QUOTA_EXCEEDED, MEMORY_REFUSAL};
         in = mqtt_subscriber_interest(c, t);
         if (!in->is_denied && !subscriber_may_read(c, name))
@@ -290,7 +309,7 @@ static void subscriber_drop_interests(struct mqtt_client *c)
 /* ---- SUBSCRIBE and UNSUBSCRIBE ---- */
 
 static uint8_t subscriber_add(struct mqtt_client *c, struct bytes filter, uint8_t options,
-                              uint32_t identifier)
+                              uint32_t identifier, const char **why)
 {
     struct mqtt_subscription *sub = map_get(&c->subscriber.subscriptions, filter);
     const bool is_new = sub == NULL || sub->entry.node == NULL;
@@ -298,7 +317,12 @@ static uint8_t subscriber_add(struct mqtt_client *c, struct bytes filter, uint8_
         sub == NULL ? subscriber_check_room(c, filter) : (struct mqtt_error){0};
 
     if (e.reason || (e = mqtt_subscriber_admit(c, filter, false)).reason) {
-        c->subscriber.why = e.message;
+        metric_add(c->node->o.metrics, METRIC_MQTT_FILTERS_REFUSED, 1);
+        node_log(c->node, LOG_LEVEL_WARN, "mqtt.filter_refused",
+                 "the filter %.*s of the client %.256s at %s is refused: %s",
+                 (int)amount_min(filter.len, LOGGED_FILTER_BYTES),
+                 (const char *)filter.data, c->id, c->address, e.message);
+        *why = e.message;
         return (uint8_t)e.reason;
     }
     sub = sub != NULL ? sub : mqtt_subscription_new(c, filter);
@@ -319,7 +343,7 @@ static uint8_t subscriber_remove(struct mqtt_client *c, struct bytes filter)
     return MQTT_SUCCESS;
 }
 
-void mqtt_subscriber_begin(struct mqtt_client *c, uint16_t packet_id)
+void mqtt_subscriber_begin(struct mqtt_client *c)
 {
     struct mqtt_subscriber *s = &c->subscriber;
     struct mqtt_interest *in;
@@ -329,11 +353,10 @@ void mqtt_subscriber_begin(struct mqtt_client *c, uint16_t packet_id)
     timer_stop(c->node, &s->retry);
     subscriber_drop_interests(c);
     SLIST_FOREACH (in, &s->interests, of_client)
-        for (int32_t i = 0; in->is_located && i < in->topic->live.count; i++)
+        for (int32_t i = 0; in->is_located && i < in->topic->count; i++)
             mqtt_interest_rewind(in, i, INT64_MAX);
     s->is_subscribing = true;
     s->is_located = false;
-    s->packet_id = packet_id;
     s->deadline_ms = c->node->now.mono_ms + MQTT_PATIENCE_MS;
     mqtt_subscriber_continue(c);
 }
@@ -343,17 +366,19 @@ void mqtt_subscriber_take(struct mqtt_client *c, const struct mqtt_frame *frame)
     struct mqtt_subscriber *s = &c->subscriber;
     struct mqtt_filters all;
     struct bytes filter;
+    struct writer codes = writer_growing();
+    const char *why = NULL;
     uint8_t options;
 
     CHECK(!s->is_subscribing && !mqtt_read_filters(frame, c->peer.version, &all).reason);
-    s->why = NULL;
-    s->asked_by = (enum mqtt_type)frame->type;
     while (mqtt_next_filter(&all, &filter, &options))
-        write_u8(&s->codes, all.has_options
-                                ? subscriber_add(c, filter, options, all.identifier)
-                                : subscriber_remove(c, filter));
-    CHECK(!s->codes.failed);
-    mqtt_subscriber_begin(c, all.packet_id);
+        write_u8(&codes, all.has_options
+                             ? subscriber_add(c, filter, options, all.identifier, &why)
+                             : subscriber_remove(c, filter));
+    mqtt_write_filters_ack(&s->acks, &c->peer, (enum mqtt_type)frame->type, all.packet_id,
+                           (struct bytes){codes.data, codes.len}, why);
+    CHECK(!codes.failed && !s->acks.failed);
+    writer_release(&codes);
 }
 
 /* ---- offsets ---- */
@@ -407,13 +432,12 @@ static bool subscriber_end_page(struct mqtt_client *c, const struct request *r)
 static void subscriber_add_starts(struct mqtt_client *c, struct mqtt_interest *in,
                                   const Leat__MqttPosition *at)
 {
-    const int32_t count = at->n_offsets < (size_t)in->topic->live.count
+    const int32_t count = at->n_offsets < (size_t)in->topic->count
                               ? (int32_t)at->n_offsets
-                              : in->topic->live.count;
+                              : in->topic->count;
     struct mqtt_subscription *sub;
 
-    for (int32_t i = 0; i < count; i++)
-        in->cursors[i].retained_below = at->offsets[i];
+    mqtt_order_set_barriers(in, at);
     for (size_t n = 0; (sub = map_next(&c->subscriber.subscriptions, &n)) != NULL;)
         for (int32_t i = sub->is_new && subscription_needs(sub, in->topic) ? 0 : count;
              i < count; i++)
@@ -435,14 +459,14 @@ static void subscriber_on_located(void *owner, const struct request *r)
         return;
     }
     uuid_from(mqtt_bytes(a->position->topic_id), &id);
-    if (!uuid_equal(id, in->topic->live.topic_id)) {
+    if (!uuid_equal(id, in->topic->id)) {
         subscriber_retry(c, METADATA_RETRY_MS);
         return;
     }
     if (in->is_located)
         subscriber_add_starts(c, in, a->position);
     else
-        mqtt_interest_locate(in, a->position->offsets, a->position->n_offsets);
+        mqtt_interest_locate(in, a->position);
     in->needs_offsets = false;
     in->has_retained = a->has_messages;
     mqtt_subscriber_continue(c);
@@ -459,15 +483,17 @@ static void subscriber_on_since(struct offset_lookup *l)
     const struct since_job *j = container_of(l, struct since_job, lookup);
     struct mqtt_client *c = j->job.owner;
     struct mqtt_interest *in = c->subscriber.asked;
-    int64_t *offsets = gateway_alloc(l->call, l->count * sizeof *offsets);
+    Leat__MqttPosition at = LEAT__MQTT_POSITION__INIT;
     bool is_found = j->generation == in->topic->generation;
 
+    mqtt_position_alloc(&at, &l->call->carrier->arena, l->count);
     for (size_t i = 0; i < l->count; i++) {
         is_found &= !l->rows[i].status;
-        offsets[i] = l->rows[i].offset;
+        mqtt_position_set(&at, i,
+                          read_place_at(l->rows[i].offset, l->rows[i].previous_epoch));
     }
     if (is_found)
-        mqtt_interest_locate(in, offsets, l->count);
+        mqtt_interest_locate(in, &at);
     for (size_t i = 0; is_found && i < l->count; i++)
         in->cursors[i].is_backlog = true;
     gateway_finish(l->call);
@@ -479,7 +505,7 @@ static void subscriber_begin_since(struct gateway_call *g)
     struct since_job *j = container_of(g, struct since_job, job.call);
     const struct mqtt_interest *in =
         ((struct mqtt_client *)j->job.owner)->subscriber.asked;
-    const size_t count = (size_t)in->topic->live.count;
+    const size_t count = (size_t)in->topic->count;
 
     j->generation = in->topic->generation;
     j->lookup =
@@ -521,7 +547,7 @@ static void subscriber_activate(struct mqtt_client *c)
     }
     mqtt_subscriber_count_memory(c);
     s->is_located = true;
-    s->save = s->packet_id != 0 ? mqtt_session_save(c) : 0;
+    s->save = s->acks.len > 0 ? mqtt_session_save(c) : 0;
 }
 
 /* False while it waits. */
@@ -559,12 +585,9 @@ static bool subscriber_finish_request(struct mqtt_client *c)
         subscriber_activate(c);
     if (s->save > c->session.saved)
         return false;
-    if (s->packet_id != 0) {
-        mqtt_write_filters_ack(mqtt_client_output(c), &c->peer, s->asked_by, s->packet_id,
-                               (struct bytes){s->codes.data, s->codes.len}, s->why);
-        mqtt_client_send(c);
-    }
-    writer_release(&s->codes);
+    write_bytes(mqtt_client_output(c), s->acks.data, s->acks.len);
+    mqtt_client_send(c);
+    writer_release(&s->acks);
     s->is_subscribing = false;
     return true;
 }
@@ -587,8 +610,8 @@ static void subscriber_on_page(void *owner, const struct request *r)
         const Leat__MqttMessage *m = a->messages[i];
         struct mqtt_delivery *d;
 
-        if ((uint32_t)m->partition >= (uint32_t)in->topic->live.count ||
-            m->offset >= in->cursors[m->partition].retained_below ||
+        if ((uint32_t)m->partition >= (uint32_t)in->topic->count ||
+            m->offset >= in->cursors[m->partition].barrier ||
             !bytes_equal(subscriber_topic_of(c, mqtt_bytes(m->name)),
                          bytes_of(in->topic->name)))
             continue;
@@ -624,8 +647,7 @@ static const struct mqtt_topic *subscriber_next_topic(const struct mqtt_subscrib
     return next;
 }
 
-/* False while it waits. */
-static bool subscriber_finish_pages(struct mqtt_client *c)
+static void subscriber_continue_pages(struct mqtt_client *c)
 {
     struct mqtt_subscriber *s = &c->subscriber;
     Leat__MqttRetainedRequest q = LEAT__MQTT_RETAINED_REQUEST__INIT;
@@ -650,27 +672,30 @@ static bool subscriber_finish_pages(struct mqtt_client *c)
         q.kind = LEAT__MQTT_RETAINED_REQUEST__KIND__READ;
         q.filter = mqtt_binary(s->paged->filter);
         q.after = (ProtobufCBinaryData){s->after.len, s->after.data};
-        if (mqtt_outbox_has_room(c) && subscriber_reserve_page(c, &q))
+        if (mqtt_outbox_has_room(c) &&
+            mqtt_order_has_reached_barriers(mqtt_interest_find(c, s->paged_topic)) &&
+            subscriber_reserve_page(c, &q))
             subscriber_ask(c, &q, s->paged_topic, subscriber_on_page);
-        return false;
+        return;
     }
     if (s->due_count > 0)
-        return false;
+        return;
     writer_release(&s->after);
     writer_release(&s->page_end);
-    return true;
 }
 
 /* ---- the whole ---- */
 
-bool mqtt_subscriber_is_held(const struct mqtt_client *c)
+/* True if an interest needs new barriers. */
+static bool subscriber_advance_order(struct mqtt_client *c)
 {
-    return c->subscriber.is_subscribing || c->subscriber.due_count > 0 || c->is_closed;
-}
+    bool needs_offsets = false;
+    struct mqtt_interest *in;
 
-bool mqtt_subscriber_wants_records(const struct mqtt_client *c)
-{
-    return !mqtt_subscriber_is_held(c) && mqtt_outbox_has_room(c);
+    SLIST_FOREACH (in, &c->subscriber.interests, of_client)
+        if (in->order != ORDER_FREE && c->state == CLIENT_OPEN && mqtt_order_advance(in))
+            needs_offsets = in->needs_offsets = true;
+    return needs_offsets;
 }
 
 void mqtt_subscriber_continue(struct mqtt_client *c)
@@ -682,10 +707,13 @@ void mqtt_subscriber_continue(struct mqtt_client *c)
     if (c->is_closed || s->job != NULL || heap_contains(&s->retry.at) ||
         (was_subscribing && !subscriber_finish_request(c)))
         return;
-    if (subscriber_finish_pages(c))
-        SLIST_FOREACH (in, &s->interests, of_client)
-            if (in->behind_count > 0 && mqtt_outbox_has_room(c))
-                mqtt_interest_resume(in);
+    if (subscriber_advance_order(c)) {
+        mqtt_subscriber_begin(c);
+        return;
+    }
+    subscriber_continue_pages(c);
+    SLIST_FOREACH (in, &s->interests, of_client)
+        mqtt_interest_resume(in);
     if (was_subscribing)
         mqtt_inbox_advance(c);
 }
@@ -749,7 +777,7 @@ static void subscriber_check_acls(struct mqtt_client *c)
         in->is_denied = !may_read;
     }
     if (has_gained)
-        mqtt_subscriber_begin(c, 0);
+        mqtt_subscriber_begin(c);
 }
 
 void mqtt_subscriber_tick(struct mqtt_client *c, bool has_new_metadata)
@@ -785,7 +813,7 @@ void mqtt_subscriber_release(struct mqtt_client *c)
     map_release(&s->subscriptions);
     writer_release(&s->identifiers);
     writer_release(&s->page_end);
-    writer_release(&s->codes);
+    writer_release(&s->acks);
     writer_release(&s->reloaded);
     writer_release(&s->after);
 }

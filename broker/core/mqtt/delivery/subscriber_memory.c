@@ -16,7 +16,7 @@ static size_t subscriber_bytes(const struct mqtt_subscriber *s)
     const struct mqtt_interest *in;
 
     SLIST_FOREACH (in, &s->interests, of_client)
-        bytes += (size_t)in->topic->live.count * sizeof(struct mqtt_cursor);
+        bytes += (size_t)in->topic->count * sizeof(struct mqtt_cursor);
     return bytes;
 }
 

@@ -1,15 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "broker/core/mqtt/delivery/tail.h"
 
-#include "broker/core/gateway/open_batch.h"
-#include "broker/core/gateway/shared_fetch.h"
-#include "broker/core/metadata/image.h"
 #include "broker/core/mqtt/packets/filter.h"
 #include "broker/core/shard/metrics.h"
 #include "proto/base/check.h"
 #include "proto/base/memory.h"
 #include "proto/base/threshold.h"
-#include "proto/reader/partition_reader.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
@@ -19,7 +15,6 @@ THRESHOLD(TAIL_FETCH_BYTES, 256 * 1024, 256);
 
 enum {
     TAIL_WAIT_MS = 2000,
-    TAIL_MARGIN_MS = 3000,
     TAIL_WATCH_MS = 250,                 /* for leaders that have changed */
     DECODED_BYTES_MAX = 4 * 1024 * 1024, /* no further batch of a fetch is opened */
 };
@@ -29,6 +24,8 @@ struct tail_fetch {
     int32_t leader;
     bool waits;
     size_t decoded;
+    struct fetch_reader reader;
+    int32_t partition; /* whose result is being read */
 };
 
 static int32_t tail_leader(const struct mqtt_tail *t, int32_t partition)
@@ -39,104 +36,99 @@ static int32_t tail_leader(const struct mqtt_tail *t, int32_t partition)
 
 /* ---- responses ---- */
 
-/* A batch that no broker can open is passed, or it would stop the partition for all. */
-static enum status tail_take_batch(struct tail_fetch *f, int32_t partition,
-                                   const struct read_batch *b)
+static struct tail_fetch *tail_fetch_of(struct fetch_reader *reader)
 {
-    struct mqtt_tail *t = f->job.owner;
-    struct iterate it;
-    struct record record;
-    enum status status = gateway_open_batch(t->node, &it, b->data);
+    return container_of(reader, struct tail_fetch, reader);
+}
 
-    if (!status) {
-        f->decoded += reader_left(&it.reader);
-        while (!(status = iterate_next(&it, &record)))
-            if (record.offset >= t->partitions[partition].at.offset &&
-                mqtt_name_is_valid(record.key))
-                t->verbs->record(t, partition, &it.batch, &record);
-        gateway_close_batch(t->node, &it);
-    }
+static bool tail_wants_batch(struct fetch_reader *reader)
+{
+    return tail_fetch_of(reader)->decoded < DECODED_BYTES_MAX;
+}
+
+static void tail_on_batch(struct fetch_reader *reader, const struct read_batch *b,
+                          size_t decoded_bytes)
+{
+    struct tail_fetch *f = tail_fetch_of(reader);
+    struct mqtt_tail *t = f->job.owner;
+
+    f->decoded += decoded_bytes;
+    if (t->verbs->batch != NULL)
+        t->verbs->batch(t, f->partition, &b->header);
+}
+
+static enum status tail_on_record(struct fetch_reader *reader, const struct batch *b,
+                                  const struct record *record)
+{
+    const struct tail_fetch *f = tail_fetch_of(reader);
+    struct mqtt_tail *t = f->job.owner;
+
+    if (mqtt_name_is_valid(record->key))
+        t->verbs->record(t, f->partition, b, record);
+    return STATUS_OK;
+}
+
+/* A batch that no broker can open is passed, or it would stop the partition for all. */
+static enum status tail_on_unreadable(struct fetch_reader *reader, const struct batch *b,
+                                      enum status status)
+{
+    const struct tail_fetch *f = tail_fetch_of(reader);
+    const struct mqtt_tail *t = f->job.owner;
+
     if (status == STATUS_RECORD_LIST_TOO_LARGE)
         node_log(t->node, LOG_LEVEL_WARN, "mqtt.batch_too_large",
                  "subscribers cannot pass the batch at offset %" PRId64
                  " of %s/%d: raise memory.limit, or trim the topic",
-                 b->header.base_offset, t->topic, partition);
-    if (status == STATUS_AGAIN || status == STATUS_NO_MEMORY ||
-        status == STATUS_RECORD_LIST_TOO_LARGE)
-        return status == STATUS_AGAIN ? STATUS_OK : status;
-    metric_add(t->node->o.metrics, METRIC_MQTT_SKIPPED, (uint64_t)b->header.count);
+                 b->base_offset, t->topic, f->partition);
+    if (status == STATUS_NO_MEMORY || status == STATUS_RECORD_LIST_TOO_LARGE)
+        return status;
+    metric_add(t->node->o.metrics, METRIC_MQTT_SKIPPED, (uint64_t)b->count);
     node_log(t->node, LOG_LEVEL_WARN, "mqtt.skipped",
              "subscribers do not get the batch at offset %" PRId64 " of %s/%d: %s",
-             b->header.base_offset, t->topic, partition,
+             b->base_offset, t->topic, f->partition,
              status == STATUS_MESSAGE_TOO_LARGE
                  ? "the batch decompresses to more than 64 MiB"
                  : status_text(status));
     return STATUS_OK;
 }
 
-static enum status tail_take_batches(struct tail_fetch *f,
-                                     const Leat__FetchResult *result, struct bytes data)
-{
-    struct mqtt_tail *t = f->job.owner;
-    struct read_position *at = &t->partitions[result->partition].at;
-    struct partition_reader reader = partition_reader_of(result, data, at->offset);
-    enum status status = STATUS_OK;
-    struct read_batch b;
-
-    while (f->decoded < DECODED_BYTES_MAX &&
-           !(status = partition_reader_next(&reader, &b))) {
-        if (!batch_checksum_ok(&b.header, b.data)) {
-            status = STATUS_CORRUPT_MESSAGE;
-            break;
-        }
-        if (b.role == BATCH_DELIVERED &&
-            (status = tail_take_batch(f, result->partition, &b)))
-            break;
-        read_position_advance(at, reader.offset, b.header.leader_epoch);
-    }
-    partition_reader_release(&reader);
-    return status == STATUS_AGAIN ? STATUS_OK : status;
-}
-
+/* A position that 0.18.0 has stored has no epoch, and can only go on at the log's end. */
 static enum status tail_take_result(struct tail_fetch *f, const Leat__FetchResult *result,
                                     struct bytes data)
 {
+    static const struct fetch_reader_ops ops = {tail_wants_batch, tail_on_batch,
+                                                tail_on_record, tail_on_unreadable};
     struct mqtt_tail *t = f->job.owner;
-    struct read_position *at = &t->partitions[result->partition].at;
-    struct mqtt_advance a = {.partition = result->partition, .from = at->offset};
-    const enum read_verdict verdict = read_verdict_of(result, at->offset);
+    struct mqtt_tail_partition *p = &t->partitions[result->partition];
+    struct mqtt_advance a = {result, read_verdict_of(result, p->at.offset),
+                             .began_ms = f->job.call.carrier->arrived.mono_ms};
+    const bool is_past_end = a.verdict == READ_FAILED &&
+                             result->error == STATUS_OFFSET_OUT_OF_RANGE &&
+                             result->high_watermark >= 0;
     enum status status = STATUS_OK;
 
-    if (verdict == READ_FAILED &&
-        (result->error != STATUS_OFFSET_OUT_OF_RANGE || result->high_watermark < 0))
-        return (enum status)result->error;
+    f->partition = result->partition;
+    f->reader = (struct fetch_reader){&ops,   t->node,           t->topic_id,
+                                      &p->at, &p->epoch_retries, false};
+    p->is_at_end = false;
+    if (a.verdict == READ_FAILED && !is_past_end)
+        return fetch_take_result(&f->reader, result, data);
     if (t->verbs->begin != NULL)
-        t->verbs->begin(t, a.partition, a.from);
-    switch (verdict) {
-    case READ_DELETED: *at = read_position_at(result->log_start); break;
-    case READ_FAILED: *at = read_position_at(result->high_watermark); break;
-    case READ_DIVERGED:
-        read_position_rewind(at, result->diverging_epoch, result->diverging_end,
-                             result->log_start);
-        break;
-    case READ_BATCHES:
-        status = tail_take_batches(f, result, data);
-        a.is_at_end = at->offset >= read_end_of(result, true);
-        break;
-    }
-    t->partitions[a.partition].is_at_end = a.is_at_end;
-    a.to = at->offset;
+        t->verbs->begin(t, f->partition);
+    if (is_past_end)
+        p->at = read_place_at(result->high_watermark, 0);
+    else
+        status = fetch_take_result(&f->reader, result, data);
+    p->is_at_end = a.verdict == READ_BATCHES && p->at.offset >= read_end_of(result, true);
     a.is_too_large = status == STATUS_RECORD_LIST_TOO_LARGE;
-    a.is_deleted = verdict == READ_DELETED;
-    t->verbs->advanced(t, &a);
+    if (t->verbs->advanced != NULL)
+        t->verbs->advanced(t, &a);
     return status;
 }
 
 static void tail_on_fetched(struct gateway_call *c, struct gateway_step *s)
 {
-    const Leat__FetchResponse *answer = GATEWAY_ANSWER(Leat__FetchResponse, s);
-    const Leat__FetchTopicResult *topic =
-        !s->request.status && answer->n_topics == 1 ? answer->topics[0] : NULL;
+    const Leat__FetchTopicResult *topic = fetch_topic_result(s);
     struct tail_fetch *f = container_of(c, struct tail_fetch, job.call);
     struct mqtt_tail *t = f->job.owner;
     struct reader payload = {0};
@@ -174,59 +166,29 @@ static bool tail_is_due(const struct mqtt_tail *t, int32_t partition)
     return t->partitions[partition].is_followed && t->partitions[partition].fetch == NULL;
 }
 
-/* With the metadata's leader epoch, a deposed leader refuses instead of reporting a
- * divergence. */
 static void tail_send(struct gateway_call *c)
 {
     struct tail_fetch *f = container_of(c, struct tail_fetch, job.call);
     struct mqtt_tail *t = f->job.owner;
-    const struct topic *known = image_topic_by_id(t->node->image, t->topic_id);
-    Leat__FetchRequest q = LEAT__FETCH_REQUEST__INIT;
-    Leat__FetchTopic topic = LEAT__FETCH_TOPIC__INIT, *topics = &topic;
-    struct writer key = writer_growing();
-    struct arena scratch = {0};
+    struct fetch_request q;
 
-    topic.name = answer_constant(t->topic);
-    topic.topic_id = (ProtobufCBinaryData){UUID_BYTES, t->topic_id.id};
-    topic.partitions =
-        gateway_messages(&scratch, &leat__fetch_partition__descriptor, (size_t)t->count);
+    fetch_request_init(&q, c, f->leader, t->topic, &t->topic_id, (size_t)t->count, true);
     for (int32_t i = 0; i < t->count; i++) {
-        Leat__FetchPartition *p;
+        struct mqtt_tail_partition *p = &t->partitions[i];
 
         if (!tail_is_due(t, i) || tail_leader(t, i) != f->leader)
             continue;
-        t->partitions[i].fetch = &f->job;
-        f->waits &= t->partitions[i].is_at_end;
-        p = topic.partitions[topic.n_partitions++];
-        p->partition = i;
-        p->offset = t->partitions[i].at.offset;
-        p->last_epoch = t->partitions[i].at.epoch;
-        p->leader_epoch = known != NULL && i < known->partition_count
-                              ? known->partitions[i].leader_epoch
-                              : 0;
-        p->leader_epoch =
-            p->leader_epoch > p->last_epoch ? p->leader_epoch : p->last_epoch;
-        p->max_bytes = TAIL_FETCH_BYTES;
+        p->fetch = &f->job;
+        f->waits &= p->is_at_end;
+        fetch_request_add(&q, i, &p->at, p->epoch_retries);
     }
-    q.min_bytes = 1;
-    q.max_bytes = TAIL_FETCH_BYTES;
-    q.max_wait_ms = f->waits ? TAIL_WAIT_MS : 0;
-    q.read_committed = true;
-    q.topics = &topics;
-    q.n_topics = 1;
-    write_bytes(&key, &f->leader, sizeof f->leader);
-    rpc_pack(&q.base, &key);
-    CHECK(!key.failed);
-    if (shared_fetch_join(c, (struct bytes){key.data, key.len}, tail_on_fetched) == NULL)
-        shared_fetch_start(
-            c, (struct bytes){key.data, key.len},
-            &(struct gateway_message){.to = f->leader,
-                                      .api = RPC_FETCH,
-                                      .header = &q.base,
-                                      .timeout_ms = TAIL_WAIT_MS + TAIL_MARGIN_MS},
-            tail_on_fetched);
-    writer_release(&key);
-    arena_release(&scratch);
+    /* Part of the key, so that a scan joins no fetch that waits, nor one of HTTP. */
+    q.header.max_wait_ms = f->waits ? TAIL_WAIT_MS : 0;
+    q.header.max_bytes = TAIL_FETCH_BYTES;
+    if (fetch_request_share(&q, tail_on_fetched) == NULL)
+        fetch_request_send(&q, q.header.max_wait_ms, TAIL_FETCH_BYTES, TAIL_FETCH_BYTES,
+                           tail_on_fetched);
+    fetch_request_release(&q);
 }
 
 static void tail_on_timer(struct node *n, struct timer *timer)
@@ -268,10 +230,16 @@ void mqtt_tail_wake(struct mqtt_tail *t)
         timer_set(t->node, &t->timer, t->retry_ms > now_ms ? t->retry_ms : now_ms);
 }
 
-void mqtt_tail_follow(struct mqtt_tail *t, int32_t partition, int64_t offset)
+void mqtt_tail_follow(struct mqtt_tail *t, int32_t partition, struct read_place at,
+                      bool is_at_end)
 {
-    t->partitions[partition] =
-        (struct mqtt_tail_partition){.at = read_position_at(offset), .is_followed = true};
+    struct mqtt_tail_partition *p = &t->partitions[partition];
+
+    *p = (struct mqtt_tail_partition){.at = at,
+                                      .is_followed = true,
+                                      .is_at_end = is_at_end,
+                                      .epoch_retries =
+                                          at.epoch == p->at.epoch ? p->epoch_retries : 0};
     mqtt_tail_wake(t);
 }
 

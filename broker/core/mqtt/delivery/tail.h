@@ -1,38 +1,40 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * Reads partitions of one topic from their leaders, committed transactions only, for as
- * long as they are followed. Shards that wait at the same offsets share one fetch. */
+ * long as they are followed. Shards that read at the same offsets share one fetch. */
 #pragma once
 
+#include "broker/core/gateway/partition_fetch.h"
 #include "broker/core/mqtt/job.h"
-#include "proto/reader/read_position.h"
-#include "proto/record/iterate.h"
 
 struct mqtt_tail;
 
-/* What one fetch has brought of a partition. */
+/* What one fetch has brought of a partition, whose `at` has moved already. */
 struct mqtt_advance {
-    int32_t partition;
-    int64_t from, to; /* `to` is less if the log is shorter than it was */
-    bool is_deleted;  /* retention has removed that range */
-    bool is_at_end;
-    bool is_too_large; /* the batch at `to`, for memory.limit */
+    const Leat__FetchResult *result;
+    enum read_verdict
+        verdict;       /* READ_FAILED: a position without an epoch was past the end */
+    int64_t began_ms;  /* mono */
+    bool is_too_large; /* the batch at `at`, for memory.limit */
 };
 
-/* None of them may release the tail. */
+/* None of them may release the tail. Only `advanced` and `fetched` may follow or stop. */
 struct mqtt_tail_verbs {
-    void (*begin)(struct mqtt_tail *t, int32_t partition, int64_t from); /* or NULL */
-    /* Only for records whose key is an MQTT topic name. It must not seek or stop. */
+    /* These three may be NULL. `begin` and `advanced` enclose a partition's result. */
+    void (*begin)(struct mqtt_tail *t, int32_t partition);
+    void (*batch)(struct mqtt_tail *t, int32_t partition, const struct batch *b);
+    void (*advanced)(struct mqtt_tail *t, const struct mqtt_advance *a);
+    /* Only for records whose key is an MQTT topic name. */
     void (*record)(struct mqtt_tail *t, int32_t partition, const struct batch *b,
                    const struct record *r);
-    void (*advanced)(struct mqtt_tail *t, const struct mqtt_advance *a);
     void (*fetched)(struct mqtt_tail *t); /* after all partitions of a response */
 };
 
 struct mqtt_tail_partition {
-    struct read_position at;
+    struct read_place at; /* in `batch` and `record`: before that batch */
     bool is_followed;
-    bool is_at_end;               /* by the last fetch */
+    bool is_at_end; /* by the last fetch */
+    unsigned epoch_retries;
     const struct mqtt_job *fetch; /* that is under way for it, or NULL */
 };
 
@@ -56,6 +58,7 @@ struct mqtt_tail {
 void mqtt_tail_release(struct mqtt_tail *t);
 /* New partitions are not followed. With another id all are new. */
 void mqtt_tail_set_topic(struct mqtt_tail *t, struct uuid id, int32_t count);
-void mqtt_tail_follow(struct mqtt_tail *t, int32_t partition, int64_t offset);
+void mqtt_tail_follow(struct mqtt_tail *t, int32_t partition, struct read_place at,
+                      bool is_at_end);
 void mqtt_tail_stop(struct mqtt_tail *t, int32_t partition);
 void mqtt_tail_wake(struct mqtt_tail *t);

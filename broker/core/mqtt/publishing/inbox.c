@@ -8,6 +8,7 @@
 #include "broker/core/mqtt/publishing/messages.h"
 #include "broker/core/settings/config.h"
 #include "proto/base/check.h"
+#include "proto/base/crc32c.h"
 #include "proto/base/mark.h"
 #include "proto/base/memory.h"
 #include "proto/base/threshold.h"
@@ -17,6 +18,7 @@
 
 THRESHOLD(INBOX_BYTES, 1024 * 1024, 64); /* no further packet is taken */
 THRESHOLD(INBOX_FIRST_BYTES, 4096, 16);
+THRESHOLD(INBOX_FILTER_PACKETS, 256, 1); /* that share one lookup and one save */
 
 enum inbox_kind { KIND_MESSAGE, KIND_DUPLICATE, KIND_FILTERS, KIND_WILL };
 
@@ -26,8 +28,13 @@ enum id_state {
     ID_QUEUED,
     ID_STORED,
     ID_RELEASED,
-    ID_SAVING /* as released */,
-    ID_STATES = 8
+    ID_SAVING, /* as released */
+};
+
+struct mqtt_inbox_id {
+    uint16_t id;
+    uint16_t checksum; /* of the message; 0: unknown */
+    uint8_t state;
 };
 
 /* In its carrier's arena. */
@@ -48,7 +55,7 @@ static size_t inbox_find_id(const struct mqtt_inbox *in, uint16_t id)
     size_t low = 0, high = in->id_count;
 
     while (low < high)
-        if (in->ids[(low + high) / 2] / ID_STATES < id)
+        if (in->ids[(low + high) / 2].id < id)
             low = (low + high) / 2 + 1;
         else
             high = (low + high) / 2;
@@ -59,8 +66,7 @@ static enum id_state inbox_id_state(const struct mqtt_inbox *in, uint16_t id)
 {
     const size_t at = inbox_find_id(in, id);
 
-    return at < in->id_count && in->ids[at] / ID_STATES == id ? in->ids[at] % ID_STATES
-                                                              : ID_FREE;
+    return at < in->id_count && in->ids[at].id == id ? in->ids[at].state : ID_FREE;
 }
 
 static void inbox_set_id(struct mqtt_inbox *in, uint16_t id, enum id_state state)
@@ -72,9 +78,43 @@ static void inbox_set_id(struct mqtt_inbox *in, uint16_t id, enum id_state state
         in->ids = must_realloc(in->ids, (in->id_count / 64 + 1) * 64 * sizeof *in->ids);
         memmove(in->ids + at + 1, in->ids + at, (in->id_count++ - at) * sizeof *in->ids);
     }
-    in->ids[at] = (uint32_t)id * ID_STATES + state;
+    in->ids[at].id = id;
+    in->ids[at].state = (uint8_t)state;
     if (state == ID_FREE)
         memmove(in->ids + at, in->ids + at + 1, (--in->id_count - at) * sizeof *in->ids);
+}
+
+static void inbox_add_id(struct mqtt_inbox *in, uint16_t id, uint16_t checksum,
+                         enum id_state state)
+{
+    inbox_set_id(in, id, state);
+    in->ids[inbox_find_id(in, id)].checksum = checksum;
+}
+
+/* As MqttProgress.received has it. */
+static uint32_t inbox_saved_id(const struct mqtt_inbox *in, uint16_t id)
+{
+    CHECK(inbox_id_state(in, id) != ID_FREE);
+    return (uint32_t)in->ids[inbox_find_id(in, id)].checksum << 16 | id;
+}
+
+/* Without the properties, since the expiry changes when a message is sent again. */
+static uint16_t inbox_checksum(const struct mqtt_message *m)
+{
+    const uint32_t of_topic = crc32c((uint32_t)m->topic.len, m->topic.data, m->topic.len);
+
+    return (uint16_t)(crc32c(of_topic, m->payload.data, m->payload.len) % UINT16_MAX + 1);
+}
+
+/* A client that has lost its state uses the id of a stored message for a new one. */
+static bool inbox_is_duplicate(const struct mqtt_inbox *in, uint16_t id,
+                               uint16_t checksum)
+{
+    const enum id_state state = inbox_id_state(in, id);
+    const uint16_t stored =
+        state == ID_STORED ? in->ids[inbox_find_id(in, id)].checksum : 0;
+
+    return state != ID_FREE && (stored == 0 || stored == checksum || PLANT(104));
 }
 
 /* After PUBCOMP the client uses the id again, so the session must have forgotten it. */
@@ -102,10 +142,10 @@ void mqtt_inbox_save(struct mqtt_client *c, struct arena *arena, Leat__MqttProgr
     p->received = arena_alloc(arena, in->id_count * sizeof *p->received + 1);
     CHECK(p->received != NULL);
     for (size_t i = 0; i < in->id_count; i++)
-        if (in->ids[i] % ID_STATES == ID_STORED)
-            p->received[p->n_received++] = in->ids[i] / ID_STATES;
-        else if (in->ids[i] % ID_STATES == ID_RELEASED)
-            in->ids[i] += ID_SAVING - ID_RELEASED;
+        if (in->ids[i].state == ID_STORED)
+            p->received[p->n_received++] = inbox_saved_id(in, in->ids[i].id);
+        else if (in->ids[i].state == ID_RELEASED)
+            in->ids[i].state = ID_SAVING;
 }
 
 void mqtt_inbox_on_saved(struct mqtt_client *c)
@@ -115,11 +155,10 @@ void mqtt_inbox_on_saved(struct mqtt_client *c)
     size_t kept = 0;
 
     for (size_t i = 0; i < in->id_count; i++)
-        if (in->ids[i] % ID_STATES == ID_SAVING)
+        if (in->ids[i].state == ID_SAVING)
             mqtt_write_ack(
                 out, &c->peer,
-                (struct mqtt_ack){.type = MQTT_PUBCOMP,
-                                  .packet_id = (uint16_t)(in->ids[i] / ID_STATES)});
+                (struct mqtt_ack){.type = MQTT_PUBCOMP, .packet_id = in->ids[i].id});
         else
             in->ids[kept++] = in->ids[i];
     in->id_count = kept;
@@ -129,7 +168,8 @@ void mqtt_inbox_on_saved(struct mqtt_client *c)
 void mqtt_inbox_load(struct mqtt_client *c, const Leat__MqttProgress *p)
 {
     for (size_t i = 0; i < p->n_received; i++)
-        inbox_set_id(&c->inbox, (uint16_t)p->received[i], ID_STORED);
+        inbox_add_id(&c->inbox, (uint16_t)p->received[i],
+                     (uint16_t)(p->received[i] >> 16), ID_STORED);
 }
 
 /* ---- the queue ---- */
@@ -159,13 +199,14 @@ static void inbox_add(struct mqtt_client *c, enum inbox_kind kind, struct bytes 
 void mqtt_inbox_add_publish(struct mqtt_client *c, const struct mqtt_message *m,
                             struct bytes packet)
 {
+    const uint16_t checksum = m->qos == 2 ? inbox_checksum(m) : 0;
     const bool is_duplicate =
-        m->qos == 2 && inbox_id_state(&c->inbox, m->packet_id) != ID_FREE;
+        m->qos == 2 && inbox_is_duplicate(&c->inbox, m->packet_id, checksum);
 
     if (is_duplicate)
         MARK("a QoS 2 message comes again");
     else if (m->qos == 2)
-        inbox_set_id(&c->inbox, m->packet_id, ID_QUEUED);
+        inbox_add_id(&c->inbox, m->packet_id, checksum, ID_QUEUED);
     inbox_add(c, is_duplicate ? KIND_DUPLICATE : KIND_MESSAGE, packet);
 }
 
@@ -382,7 +423,8 @@ static void inbox_write_intent(struct mqtt_work *w, size_t first, bool *is_liste
         if (!inbox_needs_intent(&items[i]) || items[i].batch != items[first].batch)
             continue;
         is_listed[i] = true;
-        ids[intent.n_packet_ids++] = items[i].message.packet_id;
+        ids[intent.n_packet_ids++] =
+            inbox_saved_id(&w->client->inbox, items[i].message.packet_id);
     }
     progress.intents = &intents;
     progress.n_intents = 1;
@@ -538,6 +580,22 @@ static void inbox_submit(struct mqtt_client *c)
         carrier, bytes + (items[0].message.is_will ? items[0].message.payload.len : 0));
 }
 
+static void inbox_take_filters(struct mqtt_client *c)
+{
+    struct mqtt_inbox *in = &c->inbox;
+    struct mqtt_frame frame;
+
+    for (size_t count = 0; count < INBOX_FILTER_PACKETS && in->at < in->current.len &&
+                           inbox_peek(in, in->at, &frame) == KIND_FILTERS;
+         count++) {
+        in->at += frame.bytes + 1;
+        if (!c->is_closed)
+            mqtt_subscriber_take(c, &frame);
+    }
+    if (!c->is_closed)
+        mqtt_subscriber_begin(c);
+}
+
 /* False if no packet is left. */
 static bool inbox_refill(struct mqtt_client *c)
 {
@@ -573,9 +631,7 @@ void mqtt_inbox_advance(struct mqtt_client *c)
         } else if (inbox_peek(in, in->at, &frame) != KIND_FILTERS) {
             inbox_submit(c);
         } else {
-            in->at += frame.bytes + 1;
-            if (!c->is_closed)
-                mqtt_subscriber_take(c, &frame);
+            inbox_take_filters(c);
         }
     }
     in->is_advancing = false;

@@ -189,16 +189,12 @@ static void follower_on_record(struct mqtt_tail *tail, int32_t partition,
     if (r->header_count == 0 || !mqtt_record_is_retained(r))
         return;
     known = image_topic_by_id(tail->node->image, tail->topic_id);
-    version = mqtt_versions_identify(&f->versions, partition, b, r,
+    version = mqtt_versions_identify(&f->versions, follower_state(f), partition, b, r,
                                      node_stamp_time(tail->node), &client_id);
     follower_retain(f, mqtt_content_of(r, &properties), &version,
                     known != NULL && known->is_restored && restore_has_marked(b),
                     client_id);
     writer_release(&properties);
-}
-
-static void follower_on_advanced(struct mqtt_tail *tail, const struct mqtt_advance *a)
-{
 }
 
 static void follower_on_fetched(struct mqtt_tail *tail)
@@ -221,16 +217,14 @@ static void follower_on_written(struct operation *op)
     follower_advance(f);
 }
 
-static void follower_fill_position(struct follower *f, struct arena *arena,
-                                   Leat__MqttPosition *at)
+/* The messages before it are applied. */
+static struct read_place follower_applied(const struct follower *f, size_t partition)
 {
-    at->topic = f->name;
-    at->topic_id = (ProtobufCBinaryData){UUID_BYTES, f->tail.topic_id.id};
-    at->n_offsets = (size_t)f->tail.count;
-    at->offsets = arena_alloc(arena, at->n_offsets * sizeof *at->offsets + 1);
-    CHECK(at->offsets != NULL);
-    for (int32_t i = 0; i < f->tail.count; i++)
-        at->offsets[i] = f->tail.partitions[i].at.offset;
+    const struct mqtt_retained_topic *t = follower_state(f);
+
+    if ((f->count == 0 && !f->is_writing) || PLANT(70))
+        return f->tail.partitions[partition].at;
+    return partition < t->place_count ? t->places[partition] : read_place_at(0, 0);
 }
 
 /* The position goes with the last change. */
@@ -250,8 +244,11 @@ static void follower_write(struct follower *f)
     for (; retained.n_messages < count; retained.n_messages++)
         mqtt_retained_to_wire(f->changes[retained.n_messages],
                               retained.messages[retained.n_messages]);
-    follower_fill_position(f, &op->arena, &at);
-    at.n_offsets = count == f->count ? at.n_offsets : 0;
+    at.topic = f->name;
+    at.topic_id = (ProtobufCBinaryData){UUID_BYTES, f->tail.topic_id.id};
+    mqtt_position_alloc(&at, &op->arena, count == f->count ? (size_t)f->tail.count : 0);
+    for (size_t i = 0; i < at.n_offsets; i++)
+        mqtt_position_set(&at, i, f->tail.partitions[i].at);
     retained.position = &at;
     r.kind_case = LEAT__MQTT_RECORD__KIND_RETAINED;
     r.retained = &retained;
@@ -294,14 +291,7 @@ static void follower_refresh(struct follower *f)
     }
     mqtt_tail_set_topic(&f->tail, id, known != NULL ? known->partition_count : 0);
     for (int32_t i = kept; f->is_started && i < f->tail.count; i++)
-        mqtt_tail_follow(&f->tail, i, 0);
-}
-
-static void follower_follow_from(struct follower *f, const int64_t *offsets, size_t count)
-{
-    f->is_started = true;
-    for (int32_t i = 0; i < f->tail.count; i++)
-        mqtt_tail_follow(&f->tail, i, (size_t)i < count ? offsets[i] : 0);
+        mqtt_tail_follow(&f->tail, i, read_place_at(0, 0), false);
 }
 
 struct lookup_job {
@@ -322,9 +312,16 @@ static void follower_take_ends(struct follower *f, const struct offset_lookup *l
     }
     if (f->is_started)
         return;
-    follower_follow_from(f, f->ends, f->end_count);
-    for (size_t i = 0; i < f->end_count && i < (size_t)f->tail.count; i++)
-        f->tail.partitions[i].is_at_end = true;
+    f->is_started = true;
+    for (int32_t i = 0; i < f->tail.count; i++) {
+        const bool is_known = (size_t)i < l->count;
+
+        mqtt_tail_follow(&f->tail, i,
+                         is_known
+                             ? read_place_at(l->rows[i].offset, l->rows[i].previous_epoch)
+                             : read_place_at(0, 0),
+                         is_known);
+    }
     f->must_write = true;
 }
 
@@ -452,16 +449,6 @@ static bool retained_fill_refused(struct request *r, const struct follower *f,
     return a->refused != NULL;
 }
 
-/* The messages before it are applied. */
-static int64_t follower_applied(const struct follower *f, size_t partition)
-{
-    const struct mqtt_retained_topic *t = follower_state(f);
-
-    if ((f->count == 0 && !f->is_writing) || PLANT(70))
-        return f->tail.partitions[partition].at.offset;
-    return partition < t->offset_count ? t->offsets[partition] : 0;
-}
-
 static bool retained_fill_position(struct request *r, struct follower *f,
                                    Leat__MqttRetainedResponse *a)
 {
@@ -469,9 +456,9 @@ static bool retained_fill_position(struct request *r, struct follower *f,
     a->position = ANSWER_NEW(Leat__MqttPosition, leat__mqtt_position, r);
     if (a->position == NULL)
         return false;
-    follower_fill_position(f, &r->arena, a->position);
+    mqtt_position_alloc(a->position, &r->arena, (size_t)f->tail.count);
     for (size_t i = 0; i < a->position->n_offsets; i++)
-        a->position->offsets[i] = follower_applied(f, i);
+        mqtt_position_set(a->position, i, follower_applied(f, i));
     a->position->topic = REQUEST_AS(Leat__MqttRetainedRequest, r)->topic;
     return answer_id(r, &f->tail.topic_id, &a->position->topic_id);
 }
@@ -529,7 +516,7 @@ static bool follower_has_reached_ends(const struct follower *f)
     bool has_reached = f->lookup == NULL && follower_is_current(f);
 
     for (size_t i = 0; has_reached && i < f->end_count && i < (size_t)f->tail.count; i++)
-        has_reached = follower_applied(f, i) >= f->ends[i];
+        has_reached = follower_applied(f, i).offset >= f->ends[i];
     return has_reached;
 }
 
@@ -566,8 +553,8 @@ static void follower_advance(struct follower *f)
 
 static struct follower *follower_new(struct mqtt_coordinator *mc, const char *name)
 {
-    static const struct mqtt_tail_verbs verbs = {
-        NULL, follower_on_record, follower_on_advanced, follower_on_fetched};
+    static const struct mqtt_tail_verbs verbs = {.record = follower_on_record,
+                                                 .fetched = follower_on_fetched};
     struct follower *f = must_zalloc(sizeof *f);
 
     f->mc = mc;
@@ -619,8 +606,10 @@ void mqtt_retained_start(struct mqtt_coordinator *mc)
     for (size_t i = 0; (t = map_next(&mc->table->topics, &i)) != NULL;) {
         struct follower *f = follower_new(mc, t->name);
 
-        mqtt_tail_set_topic(&f->tail, t->id, (int32_t)t->offset_count);
-        follower_follow_from(f, t->offsets, t->offset_count);
+        mqtt_tail_set_topic(&f->tail, t->id, (int32_t)t->place_count);
+        f->is_started = true;
+        for (int32_t k = 0; k < f->tail.count; k++)
+            mqtt_tail_follow(&f->tail, k, t->places[k], false);
     }
 }
 
@@ -640,7 +629,7 @@ static void follower_sweep(struct follower *f)
     }
     for (size_t i = 0; i < (size_t)f->tail.count; i++)
         f->must_write |=
-            i >= t->offset_count || t->offsets[i] != f->tail.partitions[i].at.offset;
+            i >= t->place_count || t->places[i].offset != f->tail.partitions[i].at.offset;
 }
 
 void mqtt_retained_tick(struct mqtt_coordinator *mc)

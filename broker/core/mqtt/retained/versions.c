@@ -153,11 +153,13 @@ void mqtt_versions_admit(struct mqtt_versions *all, const struct mqtt_retained_t
 }
 
 struct retained_version mqtt_versions_identify(struct mqtt_versions *all,
+                                               const struct mqtt_retained_topic *t,
                                                int32_t partition, const struct batch *b,
                                                const struct record *r, struct instant now,
                                                const char **client_id)
 {
     struct name_state *s = versions_find(all, r->key);
+    const struct retained_version *replaced;
     struct retained_version v = {
         .partition = partition,
         .offset = r->offset,
@@ -173,6 +175,11 @@ struct retained_version mqtt_versions_identify(struct mqtt_versions *all,
         *client_id = s->client_id;
     } else if (!mqtt_record_is_will(r)) {
         v.origin.admitted_ms = v.timestamp_ms;
+    }
+    if (v.origin.admitted_ms == 0 &&
+        (replaced = versions_latest(all, t, r->key)) != NULL) {
+        v.origin.admitted_ms = replaced->origin.admitted_ms;
+        v.origin.connection_hash = replaced->origin.connection_hash;
     }
     return v;
 }

@@ -8,7 +8,8 @@
  * timestamps.
  *   - A will is as old as the time when its connection was last known to be alive. It is
  *     compared with the time when another client's message was admitted, by the
- *     coordinator's clock. Wills and a bridge's copies have no such time.
+ *     coordinator's clock. Wills and a bridge's copies have no such time, and keep
+ *     that of the message which they replace.
  *
  * The table has the versions that are applied. This file adds those that are admitted or
  * read but not applied yet, and recent removals. Only a coordinator has them. */
@@ -33,6 +34,7 @@ void mqtt_versions_admit(struct mqtt_versions *all, const struct mqtt_retained_t
 /* The version of a retained record, which is no longer waited for. `*client_id` is the
  * beginning of its publisher's id, or NULL; it is valid until the next call. */
 struct retained_version mqtt_versions_identify(struct mqtt_versions *all,
+                                               const struct mqtt_retained_topic *t,
                                                int32_t partition, const struct batch *b,
                                                const struct record *r, struct instant now,
                                                const char **client_id);

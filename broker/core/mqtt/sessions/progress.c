@@ -2,8 +2,11 @@
 #include "broker/core/mqtt/client_inner.h"
 
 #include "broker/core/metadata/image.h"
+#include "broker/core/mqtt/sessions/position.h"
 #include "broker/core/settings/config.h"
+#include "broker/core/shard/metrics.h"
 #include "proto/base/check.h"
+#include "proto/base/mark.h"
 
 #include <string.h>
 
@@ -18,8 +21,7 @@ int32_t mqtt_progress_position(const Leat__MqttProgress *p, const struct mqtt_to
 static bool progress_has_same_topic(const Leat__MqttPosition *at,
                                     const struct mqtt_topic *t)
 {
-    return bytes_equal(mqtt_bytes(at->topic_id),
-                       (struct bytes){t->live.topic_id.id, UUID_BYTES});
+    return bytes_equal(mqtt_bytes(at->topic_id), (struct bytes){t->id.id, UUID_BYTES});
 }
 
 struct mqtt_interest *mqtt_progress_interest(const struct mqtt_client *c,
@@ -41,7 +43,7 @@ static bool progress_is_caught_up(const struct mqtt_client *c)
     const struct mqtt_interest *in;
 
     SLIST_FOREACH (in, &c->subscriber.interests, of_client)
-        if (in->behind_count > 0)
+        if (!mqtt_interest_is_live(in))
             return false;
     return c->outbox.count == 0 && !SLIST_EMPTY(&c->subscriber.interests);
 }
@@ -52,7 +54,7 @@ uint64_t mqtt_progress_summary(const struct mqtt_client *c)
     uint64_t sum = 0;
 
     SLIST_FOREACH (in, &c->subscriber.interests, of_client)
-        for (int32_t i = 0; in->is_located && i < in->topic->live.count; i++)
+        for (int32_t i = 0; in->is_located && i < in->topic->count; i++)
             sum += (uint64_t)mqtt_interest_position(in, i);
     return sum << 1 | progress_is_caught_up(c);
 }
@@ -77,12 +79,11 @@ static void progress_save_positions(const struct mqtt_client *c, struct arena *a
         if (at == NULL)
             continue;
         at->topic = in->topic->name;
-        at->topic_id = (ProtobufCBinaryData){UUID_BYTES, in->topic->live.topic_id.id};
-        at->n_offsets = (size_t)in->topic->live.count;
-        at->offsets = arena_alloc(arena, at->n_offsets * sizeof *at->offsets + 1);
-        CHECK(at->offsets != NULL);
-        for (int32_t i = 0; i < in->topic->live.count; i++)
-            at->offsets[i] = mqtt_interest_sent(in, i);
+        at->topic_id = (ProtobufCBinaryData){UUID_BYTES, in->topic->id.id};
+        at->ordered_count = in->ordered_count < in->topic->count ? in->ordered_count : 0;
+        mqtt_position_alloc(at, arena, (size_t)in->topic->count);
+        for (int32_t i = 0; i < in->topic->count; i++)
+            mqtt_position_set(at, (size_t)i, mqtt_interest_sent(in, i));
     }
 }
 
@@ -152,6 +153,7 @@ static int64_t progress_since_ms(const struct mqtt_interest *in,
  * follow, by other rules, is read from the time of the last save. */
 static void progress_load_position(struct mqtt_interest *in, const Leat__MqttProgress *p)
 {
+    static const Leat__MqttPosition none = LEAT__MQTT_POSITION__INIT;
     const int32_t position = mqtt_progress_position(p, in->topic);
     const Leat__MqttPosition *at = position >= 0 ? p->positions[position] : NULL;
 
@@ -159,12 +161,14 @@ static void progress_load_position(struct mqtt_interest *in, const Leat__MqttPro
         in->since_ms = progress_since_ms(in, p);
         return;
     }
-    mqtt_interest_locate(in, at->offsets,
-                         progress_has_same_topic(at, in->topic) ? at->n_offsets : 0);
+    mqtt_interest_locate(in, progress_has_same_topic(at, in->topic) ? at : &none);
     in->needs_offsets = false;
     in->has_retained = true;
-    for (int32_t i = 0; i < in->topic->live.count; i++) {
-        in->cursors[i].sent_below = in->cursors[i].next;
+    for (int32_t i = 0; i < in->topic->count; i++) {
+        in->cursors[i].sent_below = in->cursors[i].at.offset;
+        if (PLANT(103))
+            in->cursors[i].at.epoch = 0;
+        in->cursors[i].sent_epoch = in->cursors[i].at.epoch;
         in->cursors[i].is_backlog = true;
     }
 }
@@ -177,13 +181,13 @@ static void progress_load_starts(struct mqtt_subscription *sub,
         struct mqtt_interest *in =
             mqtt_progress_interest(sub->client, p, start->position);
 
-        if (in == NULL || (uint32_t)start->partition >= (uint32_t)in->topic->live.count)
+        if (in == NULL || (uint32_t)start->partition >= (uint32_t)in->topic->count)
             continue;
         mqtt_subscription_add_start(sub,
                                     (struct mqtt_start){in->topic, in->topic->generation,
                                                         start->partition, start->offset});
-        if (start->offset > in->cursors[start->partition].retained_below)
-            in->cursors[start->partition].retained_below = start->offset;
+        if (start->offset > in->cursors[start->partition].barrier)
+            in->cursors[start->partition].barrier = start->offset;
     }
 }
 
@@ -225,10 +229,11 @@ void mqtt_progress_load(struct mqtt_client *c, const Leat__MqttProgress *p)
 
         mqtt_subscription_set(sub, (uint8_t)f->options, f->identifier,
                               f->owes_retained && !e.reason);
+        metric_add(c->node->o.metrics, METRIC_MQTT_FILTERS_REFUSED, e.reason != 0);
         if (e.reason)
             node_log(c->node, LOG_LEVEL_WARN, "mqtt.filter_suspended",
-                     "a filter of the client at %s matches nothing: %s", c->address,
-                     e.message);
+                     "a filter of the client %.256s at %s matches nothing: %s", c->id,
+                     c->address, e.message);
         else
             mqtt_trie_add(&c->shard->subscriptions, sub->filter, &sub->entry);
         progress_load_page(sub, f);
@@ -244,6 +249,6 @@ void mqtt_progress_load(struct mqtt_client *c, const Leat__MqttProgress *p)
     mqtt_subscriber_count_memory(c);
     mqtt_inbox_load(c, p);
     mqtt_outbox_load(c, p);
-    mqtt_subscriber_begin(c, 0);
+    mqtt_subscriber_begin(c);
     mqtt_outbox_send(c);
 }

@@ -195,7 +195,7 @@ static void table_clear_topic(struct mqtt_retained_topic *t)
         free(t->messages[--t->count]);
     free(t->held);
     t->held = NULL;
-    t->bytes = t->offset_count = 0;
+    t->bytes = t->place_count = 0;
 }
 
 static enum status table_apply_retained(struct mqtt_table *table,
@@ -218,9 +218,10 @@ static enum status table_apply_retained(struct mqtt_table *table,
         table_clear_topic(t);
     t->id = id;
     if (at->n_offsets > 0) {
-        t->offset_count = at->n_offsets;
-        t->offsets = must_realloc(t->offsets, at->n_offsets * sizeof *t->offsets);
-        memcpy(t->offsets, at->offsets, at->n_offsets * sizeof *t->offsets);
+        t->place_count = at->n_offsets;
+        t->places = must_realloc(t->places, t->place_count * sizeof *t->places);
+        for (size_t i = 0; i < t->place_count; i++)
+            t->places[i] = mqtt_position_get(at, i);
     }
     for (size_t i = 0; i < r->n_messages; i++)
         table_put_retained(t, r->messages[i]);
@@ -285,22 +286,25 @@ static void table_snapshot_topic(struct mqtt_retained_topic *t,
     Leat__MqttRetained retained = LEAT__MQTT_RETAINED__INIT;
     Leat__MqttPosition at = LEAT__MQTT_POSITION__INIT;
     Leat__MqttMessage message, *messages = &message;
+    struct arena arena = {0};
 
     at.topic = t->name;
     at.topic_id = (ProtobufCBinaryData){UUID_BYTES, t->id.id};
-    at.offsets = t->offsets;
-    at.n_offsets = t->offset_count;
+    mqtt_position_alloc(&at, &arena, t->place_count);
+    for (size_t i = 0; i < t->place_count; i++)
+        mqtt_position_set(&at, i, t->places[i]);
     retained.position = &at;
     r.kind_case = LEAT__MQTT_RECORD__KIND_RETAINED;
     r.retained = &retained;
     table_emit(&r, emit, to);
-    at.n_offsets = 0;
+    mqtt_position_alloc(&at, &arena, 0);
     retained.messages = &messages;
     retained.n_messages = 1;
     for (size_t i = 0; i < t->count; i++) {
         mqtt_retained_to_wire(t->messages[i], &message);
         table_emit(&r, emit, to);
     }
+    arena_release(&arena);
 }
 
 void mqtt_table_snapshot(const struct mqtt_table *t,
@@ -329,7 +333,7 @@ void mqtt_table_release(struct mqtt_table *t)
     for (size_t i = 0; (topic = map_next(&t->topics, &i)) != NULL;) {
         table_clear_topic(topic);
         free((void *)topic->messages);
-        free(topic->offsets);
+        free(topic->places);
         free(topic->name);
         free(topic);
     }

@@ -5,6 +5,7 @@
 #pragma once
 
 #include "broker/core/mqtt/packets/record.h"
+#include "broker/core/mqtt/sessions/position.h"
 
 struct mqtt_job;
 
@@ -50,8 +51,8 @@ enum { MQTT_HOLDER_BUCKETS = 4096 };
 struct mqtt_retained_topic {
     char *name;
     struct uuid id;
-    int64_t *offsets; /* by partition: the records before them are applied */
-    size_t offset_count;
+    struct read_place *places; /* by partition: the records before them are applied */
+    size_t place_count;
     struct mqtt_retained **messages; /* sorted by name */
     size_t count, capacity, bytes;
     uint32_t *held; /* bytes by client, as a count-min sketch; NULL without messages */

@@ -3,6 +3,7 @@
 
 #include "broker/core/coordinator/internal_topic.h"
 #include "broker/core/mqtt/shard.h"
+#include "broker/core/node/inner.h"
 #include "broker/core/settings/config.h"
 #include "tests/support/thresholds.h"
 
@@ -49,6 +50,11 @@ struct node *cluster_node(int32_t broker)
 uint64_t cluster_metric(int32_t broker, enum metric_id id)
 {
     return metric_get(cluster_node(broker)->o.metrics, id);
+}
+
+bool cluster_has_problem(int32_t broker, enum problem_kind kind)
+{
+    return problems_find(&inner(cluster_node(broker))->problems, kind, "mqtt") != NULL;
 }
 
 void cluster_configure(const char *key, const char *value)

@@ -7,6 +7,7 @@
 
 #include "broker/core/shard/metrics.h"
 #include "broker/core/shard/node_state.h"
+#include "broker/core/shard/problems.h"
 #include "tests/support/suite.h"
 #include "tests/unit/broker/core/cluster/calls.h"
 #include "tests/unit/broker/core/mqtt/devices.h"
@@ -32,6 +33,8 @@ void cluster_pass_ms(int64_t ms);
 void cluster_settle(void);
 struct node *cluster_node(int32_t broker);
 uint64_t cluster_metric(int32_t broker, enum metric_id id);
+/* Of the topic "mqtt". */
+bool cluster_has_problem(int32_t broker, enum problem_kind kind);
 void cluster_configure(const char *key, const char *value);
 void cluster_create_topic(const char *name);
 void cluster_delete_topic(const char *name);

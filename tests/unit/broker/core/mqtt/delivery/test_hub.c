@@ -40,6 +40,8 @@ static void hub_setup(void)
 {
     thresholds_set("broker/core/mqtt/delivery/outbox.c", "OUTBOX_MESSAGES", 4);
     thresholds_set("broker/core/mqtt/delivery/tail.c", "TAIL_FETCH_BYTES", 256);
+    thresholds_set("broker/core/mqtt/delivery/scan.c", "EXPIRED_PROBLEM_MS",
+                   3600000 / 64);
     cluster_setup();
 }
 
@@ -62,8 +64,11 @@ START_TEST(slow_clients_catch_up_in_order_and_delay_no_other)
     d[1]->is_blocked = d[2]->is_blocked = false;
     EXPECT(d[1], (char *)expected.data);
     EXPECT(d[2], (char *)expected.data);
-    ck_assert_uint_eq(
-        SLIST_FIRST(&d[0]->client->subscriber.interests)->topic->live_counts[0], 3);
+    ck_assert_uint_eq(SLIST_FIRST(&d[0]->client->subscriber.interests)
+                          ->topic->partitions[0]
+                          .cursors.groups[0]
+                          ->count,
+                      3);
     writer_release(&expected);
 }
 END_TEST
@@ -158,6 +163,11 @@ START_TEST(deleted_records_are_counted_as_skipped)
     cluster_pass_ms(MQTT_ASK_MS + 1000);
     EXPECT(d, _i ? "CONNACK present; PUBLISH#1025 q1 t=xxx" : "PUBLISH#1 q1 t=xxx");
     ck_assert_uint_eq(cluster_metric(GATEWAY, METRIC_MQTT_SKIPPED), 2);
+    ASSERT_CONTAINS(fake_wire_logged(fleet_wire(fleet, GATEWAY)),
+                    "the client a may have missed messages: offsets 0 to 1 of mqtt/0");
+    ck_assert(cluster_has_problem(GATEWAY, PROBLEM_MQTT_MESSAGES_EXPIRED));
+    cluster_pass_ms(61000);
+    ck_assert(!cluster_has_problem(GATEWAY, PROBLEM_MQTT_MESSAGES_EXPIRED));
 }
 END_TEST
 
@@ -180,6 +190,54 @@ START_TEST(a_later_record_is_not_sent_in_place_of_a_missing_one)
     cluster_produce((struct ask_batch){.key = NULL});
     cluster_produce((struct ask_batch){.key = "t", .bytes = 30});
     EXPECT(OPEN("a", .expiry_s = HOUR_S), "CONNACK present; PUBLISH#1026 q1 t=<30>");
+}
+END_TEST
+
+/* With or without an open exchange, and with or without a live tail. */
+START_TEST(an_offline_session_gets_the_records_that_replace_lost_ones)
+{
+    struct device *d = cluster_subscribe(CONNECT("a", .expiry_s = HOUR_S), "t", 1);
+
+    if (_i / 2)
+        cluster_subscribe(CONNECT("b"), "other", 0);
+    STORE("t", "kept");
+    STORE("t", "lost", .qos = _i % 2 == 1);
+    cluster_drop(d);
+    lose_last_batch();
+    cluster_produce((struct ask_batch){.key = "t", .bytes = 30});
+    cluster_produce((struct ask_batch){.key = "t", .bytes = 31});
+    EXPECT(OPEN("a", .expiry_s = HOUR_S),
+           _i % 2 ? "CONNACK present; PUBLISH#1026 q1 t=<30>; PUBLISH#1027 q1 t=<31>"
+                  : "CONNACK present; PUBLISH#1025 q1 t=<30>; PUBLISH#1026 q1 t=<31>");
+}
+END_TEST
+
+static bool removes_epochs;
+
+struct read_place __real_mqtt_position_get(const Leat__MqttPosition *p, size_t partition);
+struct read_place __wrap_mqtt_position_get(const Leat__MqttPosition *p, size_t partition);
+
+struct read_place __wrap_mqtt_position_get(const Leat__MqttPosition *p, size_t partition)
+{
+    Leat__MqttPosition released = *p;
+
+    released.n_epochs = 0;
+    return __real_mqtt_position_get(removes_epochs ? &released : p, partition);
+}
+
+START_TEST(a_position_without_an_epoch_goes_on_at_the_end_of_a_shorter_log)
+{
+    struct device *d = cluster_subscribe(CONNECT("a", .expiry_s = HOUR_S), "t", 1);
+
+    STORE("t", "kept");
+    STORE("t", "lost");
+    cluster_drop(d);
+    lose_last_batch();
+    removes_epochs = true;
+    EXPECT(d = OPEN("a", .expiry_s = HOUR_S), "CONNACK present");
+    removes_epochs = false;
+    PUBLISH(d, "t", "new");
+    EXPECT(d, "PUBLISH t=new");
 }
 END_TEST
 
@@ -295,6 +353,9 @@ void add_tests(TCase *tc)
     tcase_add_test(tc, a_fetch_from_a_former_leader_is_given_up_before_its_timeout);
     tcase_add_loop_test(tc, deleted_records_are_counted_as_skipped, 0, 2);
     tcase_add_test(tc, a_later_record_is_not_sent_in_place_of_a_missing_one);
+    tcase_add_loop_test(tc, an_offline_session_gets_the_records_that_replace_lost_ones, 0,
+                        4);
+    tcase_add_test(tc, a_position_without_an_epoch_goes_on_at_the_end_of_a_shorter_log);
     tcase_add_loop_test(tc, after_a_log_has_lost_its_end_delivery_continues_there, 0, 3);
     tcase_add_test(tc, a_batch_with_a_wrong_checksum_is_fetched_again_after_a_pause);
     tcase_add_test(tc, a_batch_that_is_too_large_to_decompress_is_skipped_and_logged);

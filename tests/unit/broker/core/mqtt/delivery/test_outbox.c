@@ -173,20 +173,6 @@ START_TEST(an_exchange_ends_if_its_record_is_gone_or_no_longer_allowed)
 }
 END_TEST
 
-START_TEST(with_unclean_elections_a_record_is_repeated_only_if_a_filter_matches)
-{
-    struct device *d = cluster_subscribe(persistent_subscriber(), "kept", 1);
-
-    ask_alter(fleet_wire(fleet, COORDINATOR), "mqtt", 0, "unclean.leader.election.enable",
-              "true");
-    STORE("other", "1", .qos = 1);
-    STORE("kept", "2", .qos = 1);
-    device_unsubscribe(d, "#");
-    cluster_drop(d);
-    EXPECT(RESUME(), "CONNACK present; PUBLISH#2 q1 dup kept=2");
-}
-END_TEST
-
 START_TEST(an_unacknowledged_retained_message_is_saved_or_read_again)
 {
     struct device *d = CONNECT("a", .expiry_s = HOUR_S);
@@ -204,7 +190,7 @@ START_TEST(an_unacknowledged_retained_message_is_saved_or_read_again)
     LOSE(mqtt_retained_request);
     EXPECT(d = RESUME(), "CONNACK present; PUBLISH#1 q1 dup retain a=small");
     cluster_lose(NULL);
-    EXPECT(d, "PUBLISH#2 q2 dup retain b=<600>; PUBLISH#1029 q1 c=replaced");
+    EXPECT(d, "PUBLISH#2 q2 dup retain b=<600>; PUBLISH#1029 q1 c=replaced; PUBLISH d=");
 }
 END_TEST
 
@@ -256,8 +242,6 @@ void add_tests(TCase *tc)
                    repeated_messages_keep_their_identifiers_and_obey_a_smaller_window);
     tcase_add_loop_test(tc, an_exchange_ends_if_its_record_is_gone_or_no_longer_allowed,
                         0, 5);
-    tcase_add_test(tc,
-                   with_unclean_elections_a_record_is_repeated_only_if_a_filter_matches);
     tcase_add_test(tc, an_unacknowledged_retained_message_is_saved_or_read_again);
     tcase_add_test(
         tc,

@@ -97,12 +97,14 @@ START_TEST(filters_are_limited_by_count_bytes_and_levels)
 }
 END_TEST
 
-/* Only the hub sees these partitions, which is enough for a refusal. */
+/* The hub has read the count when this returns, which is enough for a refusal. */
 static void widen_topic(int32_t partitions)
 {
-    struct mqtt_topic *t = mqtt_hub_topic(cluster_node(GATEWAY)->mqtt, bytes_of("mqtt"));
+    struct topic *known = image_topic(cluster_node(GATEWAY)->image, bytes_of("mqtt"));
 
-    mqtt_tail_set_topic(&t->live, t->live.topic_id, partitions);
+    known->partition_count = partitions;
+    mqtt_hub_topic(cluster_node(GATEWAY)->mqtt, bytes_of("mqtt"));
+    known->partition_count = 1;
 }
 
 static void exhaust_reader_memory(bool is_exhausted)
@@ -122,6 +124,9 @@ START_TEST(cursors_are_limited_by_count_and_memory)
     device_subscribe(d, "t", 0, 0);
     EXPECT(d, "SUBACK 97");
     exhaust_reader_memory(false);
+    ck_assert_uint_eq(cluster_metric(GATEWAY, METRIC_MQTT_FILTERS_REFUSED), 1);
+    ASSERT_CONTAINS(fake_wire_logged(fleet_wire(fleet, GATEWAY)),
+                    "mqtt.filter_refused: the filter t of the client a at ");
 }
 END_TEST
 

@@ -113,6 +113,34 @@ START_TEST(a_packet_id_of_qos_2_is_a_duplicate_until_it_is_released)
 }
 END_TEST
 
+START_TEST(an_open_packet_id_with_other_content_is_a_new_message)
+{
+    struct device *d = CONNECT("a", .expiry_s = HOUR_S);
+
+    PUBLISH(d, "t", "x", .qos = 2, .id = 1);
+    EXPECT(d, "PUBREC#1");
+    cluster_drop(d);
+    d = OPEN("a", .expiry_s = HOUR_S);
+    PUBLISH(d, _i == 1 ? "u" : "t", _i == 2 ? "y" : "x", .qos = 2, .id = 1);
+    EXPECT(d, "CONNACK present; PUBREC#1");
+    PUBLISH(d, _i == 1 ? "u" : "t", _i == 2 ? "y" : "x", .qos = 2, .id = 1);
+    EXPECT(d, "PUBREC#1");
+    ck_assert_int_eq(cluster_log_end("mqtt"), _i == 0 ? 1 : 2);
+}
+END_TEST
+
+START_TEST(subscriptions_that_arrive_together_share_their_saves)
+{
+    struct device *d = CONNECT("a", .expiry_s = HOUR_S);
+
+    fleet_calls(fleet, RPC_MQTT_UPDATE);
+    for (size_t i = 1; i <= 257; i++)
+        device_subscribe(d, text_of_length(i), 1, 0);
+    ck_assert_uint_eq(strlen(cluster_await(d, 2568)), 257 * strlen("SUBACK 1; ") - 2);
+    ck_assert_uint_eq(fleet_calls(fleet, RPC_MQTT_UPDATE), 2);
+}
+END_TEST
+
 START_TEST(a_release_is_saved_before_pubcomp_and_other_ids_outlive_the_connection)
 {
     struct device *d = CONNECT("a", .expiry_s = HOUR_S);
@@ -254,6 +282,8 @@ void add_tests(TCase *tc)
     tcase_add_test(
         tc, a_release_is_saved_before_pubcomp_and_other_ids_outlive_the_connection);
     tcase_add_test(tc, qos_2_is_not_stored_without_a_saved_intent);
+    tcase_add_loop_test(tc, an_open_packet_id_with_other_content_is_a_new_message, 0, 3);
+    tcase_add_test(tc, subscriptions_that_arrive_together_share_their_saves);
     tcase_add_test(tc, the_intent_of_a_refused_batch_is_withdrawn_before_the_answer);
     tcase_add_loop_test(tc, qos_2_with_an_unknown_outcome_is_stored_once_after_a_takeover,
                         0, 2);

@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * The coordinator's retained messages: pages, limits, expiry and failures. */
+#include "broker/core/metadata/image.h"
 #include "broker/core/mqtt/job.h"
 #include "broker/core/mqtt/publishing/messages.h"
-#include "broker/core/node/inner.h"
 #include "tests/support/thresholds.h"
 #include "tests/unit/broker/core/mqtt/cluster.h"
 
@@ -84,12 +84,6 @@ START_TEST(a_message_that_is_retained_during_the_pages_comes_once_as_a_record)
 }
 END_TEST
 
-static bool has_problem(void)
-{
-    return problems_find(&inner(cluster_node(COORDINATOR))->problems,
-                         PROBLEM_MQTT_RETAINED_FULL, "mqtt") != NULL;
-}
-
 START_TEST(a_message_without_room_is_stored_and_reported_but_not_retained)
 {
     struct device *d = CONNECT("camera");
@@ -104,9 +98,9 @@ START_TEST(a_message_without_room_is_stored_and_reported_but_not_retained)
     ck_assert_int_eq(cluster_log_end("mqtt"), 3);
     ASSERT_CONTAINS(fake_wire_logged(fleet_wire(fleet, COORDINATOR)),
                     "the message of the client camera for b");
-    ck_assert(has_problem());
+    ck_assert(cluster_has_problem(COORDINATOR, PROBLEM_MQTT_RETAINED_FULL));
     cluster_pass_ms(302000);
-    ck_assert(!has_problem());
+    ck_assert(!cluster_has_problem(COORDINATOR, PROBLEM_MQTT_RETAINED_FULL));
 }
 END_TEST
 

@@ -214,6 +214,15 @@ START_TEST(a_will_does_not_outdate_another)
 }
 END_TEST
 
+START_TEST(a_late_will_stays_outdated_after_the_newer_connection_has_ended)
+{
+    connect_device("first", GATEWAY);
+    drain_gateway();
+    cluster_drop(connect_online("second", LEADER));
+    expect_state("will=offline", 2);
+}
+END_TEST
+
 START_TEST(a_will_waits_for_a_message_that_is_being_stored)
 {
     struct device *second = connect_device("second", LEADER);
@@ -267,6 +276,7 @@ void add_tests(TCase *tc)
     tcase_add_test(tc, a_delayed_empty_will_clears_no_newer_message);
     tcase_add_test(tc, a_late_will_without_the_retain_flag_is_dropped_too);
     tcase_add_test(tc, a_will_does_not_outdate_another);
+    tcase_add_test(tc, a_late_will_stays_outdated_after_the_newer_connection_has_ended);
     tcase_add_test(tc, a_will_waits_for_a_message_that_is_being_stored);
     tcase_add_test(tc, a_message_waits_for_a_will_that_is_being_stored);
 }

@@ -41,7 +41,7 @@ START_TEST(a_snapshot_restores_sessions_and_retained_messages)
               copy.offline_count == 1);
     ASSERT_BYTES(mqtt_bytes(s->state->progress), "xy");
     t = map_get(&copy.topics, LITERAL("t"));
-    ck_assert(t->offset_count == 1 && t->offsets[0] == 9 &&
+    ck_assert(t->place_count == 1 && t->places[0].offset == 9 &&
               t->messages[0]->version.offset == 4);
     ASSERT_BYTES(t->messages[0]->content.message.topic, "m");
     ck_assert_uint_eq(copy.retained_count, 2);
