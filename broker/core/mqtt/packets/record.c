@@ -63,6 +63,16 @@ static struct bytes mqtt_number_text(struct arena *arena, uint32_t number)
     return bytes_of(text);
 }
 
+/* MQTT_PROPERTY_USER for all other names. */
+static unsigned mqtt_property_named(struct bytes name)
+{
+    for (unsigned id = 0; id <= MQTT_PROPERTY_CORRELATION_DATA; id++)
+        if (property_headers[id] != NULL &&
+            bytes_equal(name, bytes_of(property_headers[id])))
+            return id;
+    return MQTT_PROPERTY_USER;
+}
+
 /* The name is NULL for a property that is not stored. */
 static struct record_header mqtt_header_of(struct arena *arena,
                                            const struct mqtt_property *p)
@@ -75,7 +85,8 @@ static struct record_header mqtt_header_of(struct arena *arena,
                                       p->id <= MQTT_PROPERTY_MESSAGE_EXPIRY
                                           ? mqtt_number_text(arena, p->number)
                                           : p->value};
-    if (!mqtt_has_prefix(p->name, RESERVED))
+    if (!mqtt_has_prefix(p->name, RESERVED) &&
+        mqtt_property_named(p->name) == MQTT_PROPERTY_USER)
         return (struct record_header){p->name, p->value};
     name = memcpy(mqtt_record_alloc(arena, prefix + p->name.len), ESCAPED, prefix);
     memcpy(name + prefix, p->name.data, p->name.len);
@@ -162,16 +173,6 @@ static int64_t mqtt_header_number(struct bytes text, uint32_t max)
             return -1;
     }
     return number;
-}
-
-/* MQTT_PROPERTY_USER for all other names. */
-static unsigned mqtt_property_named(struct bytes name)
-{
-    for (unsigned id = 0; id <= MQTT_PROPERTY_CORRELATION_DATA; id++)
-        if (property_headers[id] != NULL &&
-            bytes_equal(name, bytes_of(property_headers[id])))
-            return id;
-    return MQTT_PROPERTY_USER;
 }
 
 /* Other producers may write any bytes. What would make the packet invalid is left out. */

@@ -66,6 +66,21 @@ START_TEST(properties_and_flags_become_headers_and_return)
 }
 END_TEST
 
+#define USER_CONTENT_TYPE "\x26\0\14content-type\0\1u"
+
+START_TEST(a_user_property_does_not_become_the_content_type)
+{
+    const struct mqtt_message m = {.properties = LITERAL(USER_CONTENT_TYPE "\3\0\1t"),
+                                   .property_count = 2};
+    struct arena arena = {0};
+    const struct publish_record r = mqtt_record_of(&arena, &m, false);
+
+    ASSERT_BYTES(content_of_headers(r.headers, r.header_count).message.properties,
+                 USER_CONTENT_TYPE "\3\0\1t");
+    arena_release(&arena);
+}
+END_TEST
+
 START_TEST(only_an_empty_retained_message_is_a_tombstone)
 {
     struct arena arena = {0};
@@ -109,6 +124,7 @@ END_TEST
 void add_tests(TCase *tc)
 {
     tcase_add_test(tc, properties_and_flags_become_headers_and_return);
+    tcase_add_test(tc, a_user_property_does_not_become_the_content_type);
     tcase_add_loop_test(tc, only_an_empty_retained_message_is_a_tombstone, 0, 2);
     tcase_add_test(tc, headers_that_would_make_a_packet_invalid_are_left_out);
 }
