@@ -169,6 +169,7 @@ broker_core_sources = files(
   'metadata/terms.c',
   'metadata/watermark.c',
   'mqtt/client.c',
+  'mqtt/sessions/client_ids.c',
   'mqtt/sessions/coordinator.c',
   'mqtt/packets/filter.c',
   'mqtt/delivery/cursors.c',

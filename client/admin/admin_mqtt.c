@@ -41,8 +41,9 @@ static enum status mqtt_add_row(struct leat_reply *r, const Leat__MqttSessionInf
 static int mqtt_compare_rows(const void *left, const void *right)
 {
     const leat_mqtt_session_row *a = left, *b = right;
+    const int order = strcmp(a->client_id, b->client_id);
 
-    return strcmp(a->client_id, b->client_id);
+    return order != 0 ? order : strcmp(a->principal, b->principal);
 }
 
 static enum status mqtt_take_page(struct admin *a, const ProtobufCMessage *message)
@@ -54,7 +55,9 @@ static enum status mqtt_take_page(struct admin *a, const ProtobufCMessage *messa
     if (m->has_more && m->n_sessions == 0)
         return STATUS_PROTOCOL;
     for (size_t i = 0; i < m->n_sessions; i++) {
-        if (strcmp(m->sessions[i]->client_id, next->after) <= 0)
+        const int order = strcmp(m->sessions[i]->client_id, next->after);
+
+        if (order < 0 || (order == 0 && i == 0))
             return STATUS_PROTOCOL; /* ids rise, so that the list ends */
         if (mqtt_add_row(r, m->sessions[i]))
             return STATUS_NO_MEMORY;
@@ -86,11 +89,12 @@ static bool mqtt_ask_next_page(struct admin *a)
 int leat_mqtt_sessions_list(leat_client *client, leat_reply **reply, int timeout_ms,
                             leat_error *error)
 {
-    const Leat__MqttSessionsRequest m = LEAT__MQTT_SESSIONS_REQUEST__INIT;
+    Leat__MqttSessionsRequest m = LEAT__MQTT_SESSIONS_REQUEST__INIT;
     struct admin a;
     int code = admin_begin(&a, client, error);
 
     if (!code) {
+        m.lists_all_users = true;
         a.out_of_memory = (a.reply = reply_new(REPLY_MQTT_SESSIONS)) == NULL;
         a.fill[0] = admin_alloc(&a, 1, sizeof m);
         if (a.fill[0] != NULL)
@@ -125,12 +129,16 @@ static int mqtt_begin(struct admin *a, leat_client *client, const char *client_i
     return LEAT_OK;
 }
 
+/* fill[0] is the principal, or NULL. Release 0.18 ignores that of the request. */
 static enum status mqtt_take_description(struct admin *a, const ProtobufCMessage *message)
 {
     const Leat__MqttSessionsResponse *m = (const void *)message;
 
-    if (m->n_sessions == 0) {
-        snprintf(a->text, sizeof a->text, "there is no MQTT session with this client id");
+    if (m->n_sessions == 0 ||
+        (a->fill[0] != NULL && strcmp(m->sessions[0]->principal, a->fill[0]) != 0)) {
+        snprintf(a->text, sizeof a->text,
+                 "there is no MQTT session with this client id%s",
+                 a->fill[0] != NULL ? " and user" : "");
         return STATUS_RESOURCE_NOT_FOUND;
     }
     if (m->sessions[0]->n_filters != (size_t)m->sessions[0]->filter_count)
@@ -138,8 +146,9 @@ static enum status mqtt_take_description(struct admin *a, const ProtobufCMessage
     return mqtt_add_row(a->reply, m->sessions[0]);
 }
 
-int leat_mqtt_session_describe(leat_client *client, const char *client_id,
-                               leat_reply **reply, int timeout_ms, leat_error *error)
+int leat_mqtt_user_session_describe(leat_client *client, const char *client_id,
+                                    const char *principal, leat_reply **reply,
+                                    int timeout_ms, leat_error *error)
 {
     Leat__MqttSessionsRequest m = LEAT__MQTT_SESSIONS_REQUEST__INIT;
     struct admin a;
@@ -147,6 +156,8 @@ int leat_mqtt_session_describe(leat_client *client, const char *client_id,
 
     if (!code) {
         m.client_id = (char *)client_id;
+        if (principal != NULL)
+            a.fill[0] = m.principal = (char *)principal;
         a.out_of_memory = (a.reply = reply_new(REPLY_MQTT_SESSIONS)) == NULL;
         a.call.repeat = true;
         code = admin_ask(&a, RPC_MQTT_SESSIONS, &m.base, mqtt_take_description,
@@ -157,10 +168,18 @@ int leat_mqtt_session_describe(leat_client *client, const char *client_id,
     return admin_end(&a, code);
 }
 
+int leat_mqtt_session_describe(leat_client *client, const char *client_id,
+                               leat_reply **reply, int timeout_ms, leat_error *error)
+{
+    return leat_mqtt_user_session_describe(client, client_id, NULL, reply, timeout_ms,
+                                           error);
+}
+
 /* It is not repeated after a lost response: that could delete the client's next session.
  */
-int leat_mqtt_session_delete(leat_client *client, const char *client_id, int timeout_ms,
-                             leat_error *error)
+int leat_mqtt_user_session_delete(leat_client *client, const char *client_id,
+                                  const char *principal, int timeout_ms,
+                                  leat_error *error)
 {
     Leat__MqttSessionDeleteRequest m = LEAT__MQTT_SESSION_DELETE_REQUEST__INIT;
     struct admin a;
@@ -168,8 +187,16 @@ int leat_mqtt_session_delete(leat_client *client, const char *client_id, int tim
 
     if (!code) {
         m.client_id = (char *)client_id;
+        if (principal != NULL)
+            m.principal = (char *)principal;
         code = admin_ask(&a, RPC_MQTT_SESSION_DELETE, &m.base, NULL, timeout_ms, error,
                          WHERE);
     }
     return admin_end(&a, code);
+}
+
+int leat_mqtt_session_delete(leat_client *client, const char *client_id, int timeout_ms,
+                             leat_error *error)
+{
+    return leat_mqtt_user_session_delete(client, client_id, NULL, timeout_ms, error);
 }

@@ -47,6 +47,10 @@
     {                                                                                 \
         0, "address", "ADDRESS", "for this address (connection_creation_rate)", false \
     }
+#define MQTT_USER_FLAG                                                                 \
+    {                                                                                  \
+        0, "user", "USER", "whose session, if several users have the client id", false \
+    }
 #define PLAN_FLAGS                                                                  \
     {0, "rate", "BYTES",                                                            \
      "throttle in bytes per second per broker; default 50MiB, 0: no limit", false}, \
@@ -330,12 +334,13 @@ const struct command commands[] = {
      "The table shortens long client ids; -o json has them exactly.",
      "  leat mqtt list 'sensor-*'", NULL, run_mqtt_list, false, CHANGES_NOTHING},
     {"mqtt", "describe", "CLIENT_ID", 1, 1, "show an MQTT session and its filters",
-     "EXPIRY is how long the session is kept after its connection has ended.", NULL, NULL,
-     run_mqtt_describe, false, CHANGES_NOTHING},
+     "EXPIRY is how long the session is kept after its connection has ended.", NULL,
+     FLAGS(MQTT_USER_FLAG), run_mqtt_describe, false, CHANGES_NOTHING},
     {"mqtt", "delete", "CLIENT_ID", 1, 1, "delete an MQTT session",
      "Closes the client's connection, and deletes its subscriptions and its will, which\n"
      "is not published. The client can connect again with a new session.",
-     "  leat mqtt delete sensor-17", NULL, run_mqtt_delete, false, CHANGES_CLUSTER},
+     "  leat mqtt delete sensor-17", FLAGS(MQTT_USER_FLAG), run_mqtt_delete, false,
+     CHANGES_CLUSTER},
 
     {"cluster", "status", "", 0, 0, "show brokers, problems, and what to do about them",
      "Empty columns are left out. UNMOVABLE counts replicas of a draining broker that "

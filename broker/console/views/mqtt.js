@@ -48,6 +48,11 @@ function userOf(session) {
 }
 
 /** @param {MqttSession} session */
+function linkOf(session) {
+  return link("mqtt", session.client_id) + query({ principal: session.principal });
+}
+
+/** @param {MqttSession} session */
 function sinceOf(session) {
   return timestamp(session.since_ms).replace(/\.\d+$/, "");
 }
@@ -59,7 +64,7 @@ function SessionState({ session: { broker } }) {
 
 /** @type {Column<MqttSession>[]} None has a `value`: sorting one page of many would mislead. */
 const SESSION_COLUMNS = [
-  { name: "Client id", kind: "name", cell: (row) => html`<a href=${link("mqtt", row.client_id)}>${shortId(row.client_id)}</a>` },
+  { name: "Client id", kind: "name", cell: (row) => html`<a href=${linkOf(row)}>${shortId(row.client_id)}</a>` },
   { name: "User", kind: "minor", cell: userOf },
   { name: "State", cell: (row) => html`<${SessionState} session=${row} />` },
   { name: "Since", kind: "minor", cell: sinceOf },
@@ -85,7 +90,7 @@ function SessionList({ contains }) {
   return html`<${PollState} of=${page} />
     ${page.data && html`<${Card}>
       <${Table} columns=${SESSION_COLUMNS} rows=${page.data.sessions} pageRows=${PAGE_ROWS} empty=${empty}
-        keyOf=${(/** @type {MqttSession} */ row) => row.client_id} />
+        keyOf=${(/** @type {MqttSession} */ row) => JSON.stringify([row.client_id, row.principal])} />
       ${(next || afters.length > 0) && html`<div class="bar">
         <span>Page ${count(afters.length + 1)}</span>
         <button type="button" disabled=${afters.length === 0} onClick=${() => setAfters(afters.slice(0, -1))}>Previous</button>
@@ -106,16 +111,18 @@ export function MqttSessionsPage() {
     <${SessionList} key=${contains} contains=${contains} />`;
 }
 
-/** @param {{id: string}} props */
-function DeleteSessionDialog({ id }) {
+/** @param {{session: MqttSession}} props */
+function DeleteSessionDialog({ session }) {
+  const id = session.client_id;
+
   async function run() {
-    await send("DELETE", path`mqtt/sessions/${id}`);
+    await send("DELETE", path`mqtt/sessions/${id}` + query({ principal: session.principal }));
     location.hash = link("mqtt");
     return `Deleted the session of ${shortId(id)}`;
   }
 
   return html`<${Dialog} title="Delete the session of ${shortId(id)}" submit="Delete" isDangerous run=${run}
-    command=${command("mqtt delete", [id])}>
+    command=${command("mqtt delete", [id], [["--user", userOf(session)]])}>
     <p>This closes the client's connection, and deletes its subscriptions and its will. It does not get the messages of its
       backlog; the records stay in their topics. The client can connect again with a new session.</p>
   <//>`;
@@ -123,14 +130,15 @@ function DeleteSessionDialog({ id }) {
 
 /** @param {{id: string}} props */
 export function MqttSessionPage({ id }) {
+  const { principal } = useRoute().parameters;
   /** @type {import("../lib/poll.js").Polled<MqttSession & {filters: string[]}>} */
-  const polled = usePoll(path`mqtt/sessions/${id}`);
+  const polled = usePoll(path`mqtt/sessions/${id}` + query({ principal }));
   const session = polled.data;
 
   return html`<${PageHead} title=${shortId(id)} parent=${["MQTT sessions", link("mqtt")]}
     badge=${session && html`<${SessionState} session=${session} />`}>
       ${session && html`<${Action} label="Delete" needs="administrator"
-        dialog=${() => html`<${DeleteSessionDialog} id=${id} />`} />`}
+        dialog=${() => html`<${DeleteSessionDialog} session=${session} />`} />`}
     <//>
     <${PollState} of=${polled} />
     ${session && html`

@@ -399,7 +399,8 @@ static void change_audit_reset(struct request *r, const Leat__GroupResetRequest 
 static void change_audit_mqtt_session(struct request *r,
                                       const Leat__MqttSessionDeleteRequest *q)
 {
-    change_audit_item(r, "delete the MQTT session of %.256s", q->client_id);
+    change_audit_item(r, "delete the MQTT session of %.256s%s%.256s", q->client_id,
+                      q->principal[0] != '\0' ? " of " : "", q->principal);
 }
 
 static void change_audit_abort(struct request *r, const Leat__TransactionAbortRequest *q)

@@ -134,10 +134,11 @@ bool mqtt_client_may(const struct mqtt_client *c, bool writes, struct bytes filt
     if (acl[0] == '\0' || c->who.is_super)
         return true;
     name = strchr((const char *)c->who.principal.data, ':');
-    return mqtt_acl_allows(
-        acl,
-        &(struct mqtt_identity){bytes_of(name != NULL ? name + 1 : ""), bytes_of(c->id)},
-        writes, filter);
+    return mqtt_acl_allows(acl,
+                           &(struct mqtt_identity){bytes_of(name != NULL ? name + 1 : ""),
+                                                   bytes_of(c->id),
+                                                   c->session.is_secondary},
+                           writes, filter);
 }
 
 /* A packet of that size can be stored in a topic with the default settings. */

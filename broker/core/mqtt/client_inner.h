@@ -16,7 +16,8 @@ enum {
 struct mqtt_client_session {
     uint64_t connection;
     int64_t broker_epoch;
-    bool is_local; /* the cluster keeps no sessions yet */
+    bool is_local;     /* the cluster keeps no sessions yet */
+    bool is_secondary; /* client_ids.h */
     bool clean_start, was_asked, is_lost;
     bool is_full; /* a save was refused: it is lost until it ends, with the one before */
     uint32_t expiry_s, asked_expiry_s;

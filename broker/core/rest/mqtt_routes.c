@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * MQTT sessions. A list asks the coordinators one after another, and keeps only the
- * sessions with the lowest client ids, as many as fit on one page. */
+ * sessions with the lowest client ids, as many as fit on one page. A page has all
+ * sessions of a client id or none, since the id is its cursor. */
 #include "broker/core/rest/handler.h"
 
 #include "proto/base/memory.h"
@@ -26,7 +27,7 @@ struct session_page {
     int32_t partition; /* the one that is being asked */
     char *left_out;    /* the lowest client id that did not fit, or NULL */
     size_t limit, count, bytes;
-    struct session_row rows[]; /* sorted; room for limit + 1 */
+    struct session_row *rows; /* sorted */
 };
 
 static void sessions_fail_missing(struct rest_call *c)
@@ -71,11 +72,23 @@ static bool page_is_beyond(const struct session_page *p, const char *client_id)
     return p->left_out != NULL && strcmp(client_id, p->left_out) >= 0;
 }
 
+/* The sessions of the first client id always stay. */
+static bool page_must_drop_last(const struct session_page *p)
+{
+    const char *last = p->rows[p->count - 1].client_id;
+
+    return strcmp(last, p->rows[0].client_id) != 0 &&
+           (p->count > p->limit || p->bytes > SESSION_LIST_BYTES ||
+            page_is_beyond(p, last));
+}
+
 static void page_add(struct session_page *p, const Leat__MqttSessionInfo *s)
 {
     struct session_row row = {must_text(s->client_id), writer_growing()};
     size_t at = p->count++;
 
+    if (p->count > p->limit + 1)
+        p->rows = must_realloc(p->rows, p->count * sizeof *p->rows);
     sessions_put(&row.json, s);
     json_put_close(&row.json, '}');
     CHECK(!row.json.failed);
@@ -83,7 +96,7 @@ static void page_add(struct session_page *p, const Leat__MqttSessionInfo *s)
         p->rows[at] = p->rows[at - 1];
     p->rows[at] = row;
     p->bytes += row.json.len;
-    while (p->count > p->limit || (p->count > 1 && p->bytes > SESSION_LIST_BYTES)) {
+    while (page_must_drop_last(p)) {
         struct session_row *last = &p->rows[--p->count];
 
         free(p->left_out);
@@ -101,6 +114,7 @@ static void page_release(struct gateway_cleanup *cleanup)
         free(p->rows[i].client_id);
         writer_release(&p->rows[i].json);
     }
+    free(p->rows);
     free(p->left_out);
 }
 
@@ -126,6 +140,7 @@ static void page_ask(struct rest_call *c, const char *after)
     Leat__MqttSessionsRequest header = LEAT__MQTT_SESSIONS_REQUEST__INIT;
 
     header.partition = p->partition;
+    header.lists_all_users = true;
     header.after = answer_constant(after);
     gateway_request(&c->gateway, RPC_MQTT_SESSIONS, &header.base, page_on_sessions);
 }
@@ -179,12 +194,12 @@ void rest_list_mqtt_sessions(struct rest_call *c)
 
     if (!rest_number(c, "limit", 1, PAGE_ROWS_MAX, &limit))
         return;
-    c->work = p =
-        gateway_alloc(&c->gateway, sizeof *p + ((size_t)limit + 1) * sizeof p->rows[0]);
+    c->work = p = gateway_alloc(&c->gateway, sizeof *p);
     if ((p->after = page_parameter(c, "after")) == NULL ||
         (p->contains = page_parameter(c, "contains")) == NULL)
         return;
     p->limit = (size_t)limit;
+    p->rows = must_alloc((p->limit + 1) * sizeof *p->rows);
     p->cleanup.run = page_release;
     c->gateway.cleanup = &p->cleanup;
     page_ask(c, p->after);
@@ -214,7 +229,11 @@ static void sessions_on_described(struct gateway_call *g, struct gateway_step *s
 void rest_describe_mqtt_session(struct rest_call *c)
 {
     Leat__MqttSessionsRequest header = LEAT__MQTT_SESSIONS_REQUEST__INIT;
+    const char *principal = page_parameter(c, "principal");
 
+    if (principal == NULL)
+        return;
+    header.principal = answer_constant(principal);
     header.client_id = answer_constant(c->names[0]);
     gateway_request(&c->gateway, RPC_MQTT_SESSIONS, &header.base, sessions_on_described);
 }
@@ -228,7 +247,11 @@ static void sessions_on_deleted(struct gateway_call *g, struct gateway_step *s)
 void rest_delete_mqtt_session(struct rest_call *c)
 {
     Leat__MqttSessionDeleteRequest header = LEAT__MQTT_SESSION_DELETE_REQUEST__INIT;
+    const char *principal = page_parameter(c, "principal");
 
+    if (principal == NULL)
+        return;
+    header.principal = answer_constant(principal);
     header.client_id = answer_constant(c->names[0]);
     gateway_request(&c->gateway, RPC_MQTT_SESSION_DELETE, &header.base,
                     sessions_on_deleted);

@@ -53,6 +53,9 @@ const struct acl *acl_table_next(const struct acl_table *t, const struct acl *fi
  * does not count. */
 size_t acl_table_candidates(const struct acl_table *t, const struct acl *filter);
 
+/* The principal of a client without a login or a certificate. */
+#define ACL_ANONYMOUS "User:ANONYMOUS"
+
 /* Who asks: made once for a connection, when it is known whose it is. A plain value;
  * both names are borrowed. */
 struct acl_client {

@@ -22,7 +22,7 @@
 
 enum { SPARE_CALLS = 256 };
 
-static const char anonymous[] = "User:ANONYMOUS";
+static const char anonymous[] = ACL_ANONYMOUS;
 
 bool connection_reads(const struct connection *c)
 {

@@ -328,12 +328,14 @@ typedef struct leat_mqtt_session_row {
     const char *const *filters;
 } leat_mqtt_session_row;
 
-/* All sessions, sorted by client id. Fails unless all coordinators answer. It needs
- * DESCRIBE on the cluster and feature level 4, as does the next function. */
+/* All sessions, sorted by client id and principal: several users may have the same id.
+ * Fails unless all coordinators answer. It needs DESCRIBE on the cluster and feature
+ * level 4, as does the next function. */
 LEAT_API LEAT_MUST_CHECK int leat_mqtt_sessions_list(leat_client *client,
                                                      leat_reply **reply, int timeout_ms,
                                                      leat_error *error);
-/* One row, or LEAT_E_RESOURCE_NOT_FOUND. */
+/* One row, or LEAT_E_RESOURCE_NOT_FOUND. Of several users' sessions, this and
+ * leat_mqtt_session_delete take the one that reserves the id, or else the first. */
 LEAT_API LEAT_MUST_CHECK int leat_mqtt_session_describe(leat_client *client,
                                                         const char *client_id,
                                                         leat_reply **reply,
@@ -346,6 +348,15 @@ LEAT_API const leat_mqtt_session_row *leat_reply_mqtt_session(const leat_reply *
 LEAT_API LEAT_MUST_CHECK int leat_mqtt_session_delete(leat_client *client,
                                                       const char *client_id,
                                                       int timeout_ms, leat_error *error);
+/* The same for the session of one principal, as in "User:alice". NULL: as above. */
+LEAT_API LEAT_MUST_CHECK int leat_mqtt_user_session_describe(
+    leat_client *client, const char *client_id, const char *principal, leat_reply **reply,
+    int timeout_ms, leat_error *error);
+LEAT_API LEAT_MUST_CHECK int leat_mqtt_user_session_delete(leat_client *client,
+                                                           const char *client_id,
+                                                           const char *principal,
+                                                           int timeout_ms,
+                                                           leat_error *error);
 
 /* ---- the cluster, for operators ------------------------------------------------------
  */

@@ -552,8 +552,9 @@ class Permissions(SystemTest):
         self.assertEqual(bob.subscribe("commands/d1/+", "commands/+/x", "#", "all", qos=1),
                          [1, 0x87, 0x87, 0x87])
         self.assertEqual(connect("+").subscribe("commands/+/x"), [0x87])
-        for options in {"user": USER, "client_id": "d1"}, {"user": "bob", "will": ("w", b"")}:
-            self.assertEqual(Device(self, node).try_connect(password=PASSWORD, **options), 0x87)
+        self.assertEqual(
+            Device(self, node).try_connect(user="bob", password=PASSWORD, will=("w", b"")), 0x87)
+        self.assertFalse(connect("d1", USER, keep=True).present)
         connect("admin", USER).publish("commands/d1/x", b"go")
         self.assertEqual(bob.payloads(1), [b"go"])
         leat("acl remove bob read topic:commands -y")
@@ -567,6 +568,35 @@ class Permissions(SystemTest):
         leat("acl remove bob read topic:commands -y")
         answer = bob.exchange(packet(0x82, b"\0\1\0" + field("commands/d1/y") + b"\1"))
         self.assertIn(0x87, (answer[1][0], answer[1][-1]))  # of DISCONNECT, or of SUBACK
+
+    def test_operators_can_tell_the_sessions_of_one_client_id_apart(self):
+        node = self.broker(args=[*SUBSCRIPTIONS, "--listener.mqtt.login", "PLAIN",
+                                 "--listener.mqtt.login.plain.without.tls", "true",
+                                 "--listener.http.login", ""])
+        api = Api(self, node)
+
+        def page(query):
+            found = api.ok("GET", f"/v1/mqtt/sessions?{query}")
+            return [f"{s['client_id']} {s['principal']}" for s in found["sessions"]], found["next"]
+
+        def users(*words):
+            output = node.leat("mqtt", *words, "-o", "json", check=True).stdout
+            return [item["user"] for item in json.loads(output)["items"]]
+
+        for user in "cy", "al", "bo":
+            node.leat("user", "add", user, input=PASSWORD, check=True)
+        for client_id, user in ("a", "al"), ("b", "cy"), ("b", "al"), ("b", "bo"), ("c", "al"):
+            Device(self, node).open(client_id, user=user, password=PASSWORD, keep=True).leave()
+        self.assertEqual(page("limit=2"), (["a User:al"], "a"))
+        self.assertEqual(page("limit=1&after=a"), (["b User:cy", "b User:al", "b User:bo"], "b"))
+        self.assertEqual(users("list"), ["al", "al", "bo", "cy", "al"])
+        self.assertEqual(users("describe", "b") + users("describe", "b", "--user", "bo"),
+                         ["cy", "bo"])
+        self.assertEqual(api.ok("GET", "/v1/mqtt/sessions/b?principal=User:al")["principal"],
+                         "User:al")
+        api.ok("DELETE", "/v1/mqtt/sessions/b?principal=User:al")
+        node.leat("mqtt", "delete", "b", "--user", "bo", "-y", check=True)
+        self.assertEqual(users("list", "b"), ["cy"])
 
 
 if __name__ == "__main__":

@@ -108,19 +108,31 @@ struct access_rule {
     struct bytes action, filter;
 };
 
-/* A filter may contain '=' and ':', and a user's name ':'. */
+static bool access_has_action(const struct access_rule *rule)
+{
+    return bytes_equal(rule->action, bytes_of("read")) ||
+           bytes_equal(rule->action, bytes_of("write"));
+}
+
+/* A filter and a user's name may contain '=' and ':', so the filter begins at the first
+ * '=' that follows an action. */
 static bool access_next(const char **rest, struct access_rule *out)
 {
     struct bytes item;
     const bool is_found = rules_next_item(rest, &item);
-    const char *from = (const char *)item.data, *end = from + item.len;
-    const char *equals = memchr(from, '=', item.len),
-               *head = equals != NULL ? equals : end;
-    const char *colon = memrchr(from, ':', (size_t)(head - from));
+    const char *from = (const char *)item.data, *end = from + item.len, *filter = from;
 
-    out->user = colon != NULL ? rules_trim(from, colon) : (struct bytes){0};
-    out->action = rules_trim(colon != NULL ? colon + 1 : from, head);
-    out->filter = rules_trim(equals != NULL ? equals + 1 : end, end);
+    do {
+        const char *equals = memchr(filter, '=', (size_t)(end - filter)),
+                   *head = equals != NULL ? equals : end;
+        const char *colon = memrchr(from, ':', (size_t)(head - from));
+
+        filter = equals != NULL ? equals + 1 : end;
+        out->user = colon != NULL ? rules_trim(from, colon) : (struct bytes){0};
+        out->action = rules_trim(colon != NULL ? colon + 1 : from, head);
+        out->filter = rules_trim(filter, end);
+    } while (!access_has_action(out) &&
+             memchr(filter, '=', (size_t)(end - filter)) != NULL);
     return is_found;
 }
 
@@ -129,8 +141,7 @@ bool mqtt_acl_check(const char *acl, char why[static 160])
     struct access_rule rule;
 
     while (access_next(&acl, &rule)) {
-        const bool has_action = bytes_equal(rule.action, bytes_of("read")) ||
-                                bytes_equal(rule.action, bytes_of("write"));
+        const bool has_action = access_has_action(&rule);
 
         if (has_action && mqtt_filter_is_valid(rule.filter))
             continue;
@@ -144,12 +155,15 @@ bool mqtt_acl_check(const char *acl, char why[static 160])
     return true;
 }
 
-/* False if a value would be more than a part of one level: it could name others' topics.
- */
+/* False if the result could name others' topics: a value would be more than a part of one
+ * level, or the only value is a client id that another user has reserved. */
 static bool access_expand(struct writer *out, struct bytes filter,
                           const struct mqtt_identity *who)
 {
     out->len = 0;
+    if (who->is_secondary && memmem(filter.data, filter.len, "%c", 2) != NULL &&
+        memmem(filter.data, filter.len, "%u", 2) == NULL)
+        return false;
     for (size_t at = 0; at < filter.len; at++) {
         const uint8_t next =
             at + 1 < filter.len && filter.data[at] == '%' ? filter.data[at + 1] : 0;

@@ -27,6 +27,7 @@ bool mqtt_rules_next_topic(struct mqtt_rules_walk *walk, struct bytes filter,
 struct mqtt_identity {
     struct bytes user; /* without "User:" */
     struct bytes client_id;
+    bool is_secondary; /* another user has reserved the id: %c applies only beside %u */
 };
 
 /* False with a sentence. */

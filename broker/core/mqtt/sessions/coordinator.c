@@ -29,12 +29,22 @@ bool mqtt_has_operation(const struct mqtt_coordinator *mc, const char *client_id
     return found;
 }
 
-void mqtt_enqueue(struct mqtt_coordinator *mc, const char *client_id, struct request *r,
-                  operation_step *start)
+static void mqtt_enqueue(struct mqtt_coordinator *mc, const char *client_id,
+                         struct request *r, operation_step *start)
 {
     struct writer key = mqtt_queue_key(client_id);
 
     operation_enqueue(mc->replica, (const char *)key.data, r, true, NULL, start);
+    writer_release(&key);
+}
+
+void mqtt_enqueue_for_session(struct mqtt_coordinator *mc, const struct mqtt_session *s,
+                              operation_step *start)
+{
+    struct writer key = mqtt_queue_key(mqtt_session_client_id(s->state));
+
+    operation_enqueue(mc->replica, (const char *)key.data, NULL, true,
+                      s->state->client_id, start);
     writer_release(&key);
 }
 
@@ -193,8 +203,8 @@ static void mqtt_on_coordinator_timer(struct node *n, struct timer *t)
     while ((first = heap_first(&mc->table->due)) != NULL &&
            first->at_ms <= n->now.mono_ms) {
         heap_remove(&mc->table->due, first);
-        mqtt_enqueue(mc, container_of(first, struct mqtt_session, due)->state->client_id,
-                     NULL, mqtt_start_due);
+        mqtt_enqueue_for_session(mc, container_of(first, struct mqtt_session, due),
+                                 mqtt_start_due);
     }
     mqtt_coordinator_arm(mc);
 }

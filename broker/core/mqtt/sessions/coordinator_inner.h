@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * What the coordinator's files share. An operation on a session has its line to itself.
- */
+ * What the coordinator's files share. The operations on the sessions of one client id run
+ * one at a time, and `member_id` is the key of an operation's session. */
 #pragma once
 
 #include "broker/core/metadata/image.h"
@@ -20,8 +20,9 @@ void mqtt_append(struct operation *op, const Leat__MqttRecord *r, operation_step
 bool mqtt_state_has_room(const struct mqtt_coordinator *mc, size_t bytes, bool is_stored);
 /* If not, the next one that is enqueued starts at once. */
 bool mqtt_has_operation(const struct mqtt_coordinator *mc, const char *client_id);
-void mqtt_enqueue(struct mqtt_coordinator *mc, const char *client_id, struct request *r,
-                  operation_step *start);
+/* An operation without a request. */
+void mqtt_enqueue_for_session(struct mqtt_coordinator *mc, const struct mqtt_session *s,
+                              operation_step *start);
 const char *mqtt_client_id_of(const struct operation *op);
 
 /* ownership.c */

@@ -5,6 +5,7 @@
 #include "broker/core/mqtt/sessions/coordinator_inner.h"
 
 #include "broker/core/gateway/offset_lookup.h"
+#include "broker/core/mqtt/sessions/client_ids.h"
 #include "proto/base/check.h"
 #include "proto/base/memory.h"
 #include "proto/base/threshold.h"
@@ -34,12 +35,16 @@ static bool listing_wants(const struct listing *l, const struct mqtt_session *s)
 {
     const Leat__MqttSessionsRequest *q =
         l->request != NULL ? REQUEST_AS(Leat__MqttSessionsRequest, l->request) : NULL;
+    const char *id = mqtt_session_client_id(s->state);
 
     if (mqtt_session_is_over(l->job.owner, s))
         return false;
-    return q == NULL ||
-           (q->client_id[0] != '\0' ? strcmp(s->state->client_id, q->client_id) == 0
-                                    : strcmp(s->state->client_id, q->after) > 0);
+    if (q == NULL)
+        return true;
+    if (q->client_id[0] != '\0' ? strcmp(id, q->client_id) != 0
+                                : strcmp(id, q->after) <= 0)
+        return false;
+    return q->lists_all_users || s == mqtt_session_find(l->job.owner, id, q->principal);
 }
 
 /* NULL if the session is not listed. */
@@ -103,20 +108,47 @@ static bool listing_fill(const struct listing *l, const Leat__MqttSession *state
             return false;
     }
     return out->filters != NULL &&
-           (out->client_id = answer_text(r, state->client_id)) != NULL &&
+           (out->client_id = answer_text(r, mqtt_session_client_id(state))) != NULL &&
            (out->principal = answer_text(r, state->client->principal)) != NULL &&
            (out->host = answer_text(r, state->client->host)) != NULL;
 }
 
 static int listing_compare(const void *a, const void *b)
 {
-    return strcmp((*(const struct mqtt_session *const *)a)->state->client_id,
-                  (*(const struct mqtt_session *const *)b)->state->client_id);
+    return strcmp(
+        mqtt_session_client_id((*(const struct mqtt_session *const *)a)->state),
+        mqtt_session_client_id((*(const struct mqtt_session *const *)b)->state));
+}
+
+/* Adds the wanted sessions of one client id, from `s` on. False without memory. */
+static bool listing_add_client_id(const struct listing *l, const struct mqtt_session *s,
+                                  Leat__MqttSessionsResponse *a, size_t *bytes)
+{
+    bool has_memory = true;
+
+    for (; has_memory && s != NULL; s = s->next) {
+        struct arena scratch = {0};
+        const Leat__MqttProgress *p = listing_progress(l, s, &scratch);
+        Leat__MqttSessionInfo *info =
+            p != NULL
+                ? ANSWER_NEW(Leat__MqttSessionInfo, leat__mqtt_session_info, l->request)
+                : NULL;
+
+        if (info != NULL && listing_fill(l, s->state, p, info)) {
+            a->sessions[a->n_sessions++] = info;
+            *bytes += rpc_packed_size(&info->base);
+        } else {
+            has_memory = p == NULL;
+        }
+        arena_release(&scratch);
+    }
+    return has_memory;
 }
 
 static Leat__MqttSessionsResponse *listing_make_answer(const struct listing *l,
-                                                       const struct map *sessions)
+                                                       const struct mqtt_table *table)
 {
+    const struct map *sessions = &table->sessions;
     struct request *r = l->request;
     const struct mqtt_session **sorted = (const struct mqtt_session **)request_alloc(
         r, sessions->count * sizeof(void *) + 1);
@@ -129,26 +161,16 @@ static Leat__MqttSessionsResponse *listing_make_answer(const struct listing *l,
         (a->sessions = (Leat__MqttSessionInfo **)request_alloc(
              r, sessions->count * sizeof(void *) + 1)) == NULL)
         return NULL;
-    for (size_t i = 0; (s = map_next(sessions, &i)) != NULL;)
-        if (listing_wants(l, s))
+    for (size_t i = 0; (s = map_next(&table->client_ids, &i)) != NULL;) {
+        while (s != NULL && !listing_wants(l, s))
+            s = s->next;
+        if (s != NULL)
             sorted[count++] = s;
-    qsort((void *)sorted, count, sizeof(void *), listing_compare);
-    for (size_t i = 0;
-         a != NULL && i < count && !(a->has_more = bytes >= SESSION_PAGE_BYTES); i++) {
-        struct arena scratch = {0};
-        const Leat__MqttProgress *p = listing_progress(l, sorted[i], &scratch);
-        Leat__MqttSessionInfo *info =
-            p != NULL ? ANSWER_NEW(Leat__MqttSessionInfo, leat__mqtt_session_info, r)
-                      : NULL;
-
-        if (info != NULL && listing_fill(l, sorted[i]->state, p, info)) {
-            a->sessions[a->n_sessions++] = info;
-            bytes += rpc_packed_size(&info->base);
-        } else if (p != NULL) {
-            a = NULL;
-        }
-        arena_release(&scratch);
     }
+    qsort((void *)sorted, count, sizeof(void *), listing_compare);
+    for (size_t i = 0; i < count && !(a->has_more = bytes >= SESSION_PAGE_BYTES); i++)
+        if (!listing_add_client_id(l, sorted[i], a, &bytes))
+            return NULL;
     return a;
 }
 
@@ -177,7 +199,7 @@ static void listing_on_looked_up(struct offset_lookup *lookup)
 
     if (r != NULL) {
         arena_lift(&r->arena);
-        a = listing_make_answer(l, &mc->table->sessions);
+        a = listing_make_answer(l, mc->table);
     } else {
         listing_measure(l, mc);
     }

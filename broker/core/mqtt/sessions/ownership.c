@@ -4,6 +4,7 @@
  * intents of the first, and then publishes its will if that is due. */
 #include "broker/core/mqtt/sessions/coordinator_inner.h"
 
+#include "broker/core/mqtt/sessions/client_ids.h"
 #include "broker/core/settings/config.h"
 #include "proto/base/check.h"
 #include "proto/base/mark.h"
@@ -23,7 +24,18 @@ enum {
 
 static struct mqtt_session *session_of(const struct operation *op)
 {
-    return map_get(&op->replica->mqtt->table->sessions, bytes_of(mqtt_client_id_of(op)));
+    return map_get(&op->replica->mqtt->table->sessions, bytes_of(op->member_id));
+}
+
+/* Makes the operation one on the user's session. NULL if there is none yet. */
+static struct mqtt_session *session_select(struct operation *op, const char *principal)
+{
+    char generated[MQTT_GENERATED_KEY_BYTES];
+
+    op->member_id = operation_text(op, mqtt_session_choose_key(op->replica->mqtt,
+                                                               mqtt_client_id_of(op),
+                                                               principal, generated));
+    return session_of(op);
 }
 
 static bool owners_are_equal(const Leat__MqttOwner *a, const Leat__MqttOwner *b)
@@ -157,7 +169,7 @@ static void session_store(struct operation *op, Leat__MqttSession *next,
         (next->owner == NULL && next->expiry_s == 0 && !next->is_unsettled &&
          next->will == NULL && !next->has_intents)) {
         r.kind_case = LEAT__MQTT_RECORD__KIND_REMOVE_SESSION;
-        r.remove_session = answer_constant(mqtt_client_id_of(op));
+        r.remove_session = op->member_id;
     } else {
         r.kind_case = LEAT__MQTT_RECORD__KIND_SESSION;
         r.session = next;
@@ -332,6 +344,7 @@ static void connect_answer(struct operation *op, const Leat__MqttSession *state)
         a->must_wait = true;
     } else if (a != NULL) {
         a->is_present = state->was_present;
+        a->is_secondary = state->is_secondary;
         a->producer_id = state->producer_id;
         a->producer_epoch = state->producer_epoch;
         a = answer_bytes(op->request, mqtt_bytes(state->progress), &a->progress) ? a
@@ -399,12 +412,13 @@ static bool connect_admit_session(struct operation *op, size_t bytes)
         const Leat__MqttProgress *p;
 
         if (s->state->owner != NULL || s->state->will != NULL || s->state->has_intents ||
-            s->state->expiry_s == 0 || mqtt_has_operation(mc, s->state->client_id))
+            s->state->expiry_s == 0 ||
+            mqtt_has_operation(mc, mqtt_session_client_id(s->state)))
             continue;
         looks++;
         p = session_progress(op, s->state->progress);
         if (p->n_filters + p->n_received + p->n_outgoing == 0) {
-            mqtt_enqueue(mc, s->state->client_id, NULL, session_start_eviction);
+            mqtt_enqueue_for_session(mc, s, session_start_eviction);
             return true;
         }
     }
@@ -428,7 +442,7 @@ static struct mqtt_producer connect_choose_producer(struct mqtt_coordinator *mc,
 }
 
 static void connect_store(struct operation *op, const Leat__MqttConnectRequest *q,
-                          const struct mqtt_session *s)
+                          const struct mqtt_session *s, bool is_secondary)
 {
     const Leat__MqttSession *old = s != NULL ? s->state : NULL;
     struct mqtt_coordinator *mc = op->replica->mqtt;
@@ -443,7 +457,10 @@ static void connect_store(struct operation *op, const Leat__MqttConnectRequest *
         mc->admitted_count++;
         op->counter = &mc->admitted_count;
     }
-    next.client_id = q->client_id;
+    next.client_id = op->member_id;
+    if (strcmp(next.client_id, q->client_id) != 0)
+        next.shared_client_id = q->client_id;
+    next.is_secondary = is_secondary;
     next.client = q->client;
     next.owner = q->owner;
     next.since_ms = op->replica->now.wall_ms;
@@ -472,7 +489,9 @@ void mqtt_start_connect(struct operation *op)
 {
     const Leat__MqttConnectRequest *q = REQUEST_AS(Leat__MqttConnectRequest, op->request);
     struct mqtt_coordinator *mc = op->replica->mqtt;
-    struct mqtt_session *s = session_of(op);
+    struct mqtt_session *s = session_select(op, q->client->principal);
+    const bool is_secondary =
+        mqtt_client_id_is_reserved(mc, q->client_id, q->client->principal);
     Leat__MqttSession old =
         s != NULL ? *s->state : (Leat__MqttSession)LEAT__MQTT_SESSION__INIT;
     const bool is_will_due = s != NULL && session_will_left_ms(mc, s) == 0;
@@ -481,11 +500,10 @@ void mqtt_start_connect(struct operation *op)
         old.owner == NULL &&
         (awaits_will ? is_will_due : old.has_intents && !q->clean_start);
 
-    if (s != NULL && (old.will != NULL || !mqtt_session_is_over(mc, s)) &&
-        strcmp(old.client->principal, q->client->principal) != 0) {
-        operation_refuse(op, STATUS_CLUSTER_AUTHORIZATION_FAILED, NULL);
-    } else if (owners_are_equal(old.owner, q->owner)) {
+    if (owners_are_equal(old.owner, q->owner)) {
         connect_answer(op, &old);
+    } else if (is_secondary && !q->may_be_secondary) {
+        operation_refuse(op, STATUS_CLUSTER_AUTHORIZATION_FAILED, NULL);
     } else if (is_settling || mqtt_owner_is_gone(mc, q->owner)) {
         connect_answer(op, NULL); /* the second: this shard's metadata may be behind */
     } else if (old.owner != NULL &&
@@ -498,7 +516,7 @@ void mqtt_start_connect(struct operation *op)
         old.will_due_ms = 0;
         session_store(op, &old, connect_on_prepared);
     } else {
-        connect_store(op, q, s);
+        connect_store(op, q, s, is_secondary);
     }
 }
 
@@ -519,15 +537,18 @@ static bool update_has_room(struct operation *op, const struct mqtt_session *s,
 void mqtt_start_update(struct operation *op)
 {
     const Leat__MqttUpdateRequest *q = REQUEST_AS(Leat__MqttUpdateRequest, op->request);
-    struct mqtt_session *s = session_of(op);
+    struct mqtt_session *s = mqtt_sessions_with_id(op->replica->mqtt, q->client_id);
     Leat__MqttRecord r = LEAT__MQTT_RECORD__INIT;
     Leat__MqttUpdateRequest update = LEAT__MQTT_UPDATE_REQUEST__INIT;
     Leat__MqttSession next;
 
-    if (s == NULL || !owners_are_equal(s->state->owner, q->owner)) {
+    while (s != NULL && !owners_are_equal(s->state->owner, q->owner))
+        s = s->next;
+    if (s == NULL) {
         operation_refuse(op, STATUS_FENCED_INSTANCE, NULL);
         return;
     }
+    op->member_id = operation_text(op, s->state->client_id);
     s->heard_ms = op->replica->now.mono_ms;
     next = *s->state;
     if (q->ends) {
@@ -542,7 +563,7 @@ void mqtt_start_update(struct operation *op)
     } else if (q->number > next.number && !update_has_room(op, s, q)) {
         operation_refuse(op, STATUS_TOO_MANY, NULL);
     } else if (q->number > next.number) {
-        update.client_id = q->client_id;
+        update.client_id = op->member_id;
         update.number = q->number;
         update.progress = q->progress;
         r.kind_case = LEAT__MQTT_RECORD__KIND_PROGRESS;
@@ -555,14 +576,18 @@ void mqtt_start_update(struct operation *op)
 
 void mqtt_start_delete(struct operation *op)
 {
-    const struct mqtt_session *s = session_of(op);
+    const Leat__MqttSessionDeleteRequest *q =
+        REQUEST_AS(Leat__MqttSessionDeleteRequest, op->request);
+    const struct mqtt_session *s =
+        mqtt_session_find(op->replica->mqtt, q->client_id, q->principal);
     Leat__MqttSession next;
 
-    if (s == NULL || mqtt_session_is_over(op->replica->mqtt, s)) {
+    if (s == NULL) {
         operation_refuse(op, STATUS_RESOURCE_NOT_FOUND,
                          "there is no MQTT session with this client id");
         return;
     }
+    op->member_id = operation_text(op, s->state->client_id);
     if (request_is_dry_run(op->request)) {
         session_on_stored(op);
         return;

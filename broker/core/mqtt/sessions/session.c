@@ -84,6 +84,7 @@ static void session_accept(struct mqtt_client *c, const Leat__MqttConnectRespons
 {
     c->producer = (struct publish_producer){.id = a->producer_id,
                                             .epoch = (int16_t)a->producer_epoch};
+    c->session.is_secondary = a->is_secondary;
     c->session.since_ms = c->node->now.mono_ms;
     c->session.connected_ms = node_stamp_time(c->node).wall_ms;
     free(c->will);
@@ -101,7 +102,7 @@ static void session_on_connected(void *owner, const struct request *r)
     if (r->status == STATUS_CLUSTER_AUTHORIZATION_FAILED) {
         c->session.was_asked = false;
         session_refuse(c, MQTT_NOT_AUTHORIZED,
-                       "the session of this MQTT client id is another user's");
+                       "another user's session has reserved this MQTT client id");
     } else if (r->status == STATUS_TOO_MANY) {
         session_refuse(c,
                        c->peer.version == MQTT_5 ? MQTT_QUOTA_EXCEEDED : MQTT_UNAVAILABLE,
@@ -123,6 +124,18 @@ static void session_on_connected(void *owner, const struct request *r)
         session_accept(c, a, (const Leat__MqttProgress *)progress);
     }
     arena_release(&arena);
+}
+
+/* Not if mqtt.acl allows the will only by the client id. */
+static bool session_may_be_secondary(struct mqtt_client *c)
+{
+    bool is_allowed;
+
+    CHECK(!c->session.is_secondary);
+    c->session.is_secondary = true;
+    is_allowed = c->will == NULL || mqtt_client_may(c, true, c->will->message.topic);
+    c->session.is_secondary = false;
+    return is_allowed;
 }
 
 static void session_send_connect(struct mqtt_client *c)
@@ -161,6 +174,7 @@ static void session_send_connect(struct mqtt_client *c)
     q.client = &client;
     q.clean_start = c->session.clean_start;
     q.expiry_s = c->session.expiry_s;
+    q.may_be_secondary = session_may_be_secondary(c);
     q.waited_ms = (int32_t)session_waited_ms(c);
     session_ask(c, RPC_MQTT_CONNECT, &q.base, session_on_connected);
     arena_release(&scratch);

@@ -142,15 +142,15 @@ static void settle_store_will(struct gateway_call *c)
         .epoch = (int16_t)(state->producer_epoch + EPOCH_OF_WILL)};
     j->cleanup.run = settle_release_producer;
     c->cleanup = &j->cleanup;
-    j->store =
-        (struct mqtt_store){.call = c,
-                            .items = &j->will,
-                            .count = 1,
-                            .producer = &j->producer,
-                            .client_id = gateway_text(c, bytes_of(state->client_id)),
-                            .alive_ms = j->session->offline_ms - state->ended_ago_ms,
-                            .is_delivered = state->will->is_delivered,
-                            .then = settle_on_will_stored};
+    j->store = (struct mqtt_store){
+        .call = c,
+        .items = &j->will,
+        .count = 1,
+        .producer = &j->producer,
+        .client_id = gateway_text(c, bytes_of(mqtt_session_client_id(state))),
+        .alive_ms = j->session->offline_ms - state->ended_ago_ms,
+        .is_delivered = state->will->is_delivered,
+        .then = settle_on_will_stored};
     mqtt_store_start(&j->store);
 }
 

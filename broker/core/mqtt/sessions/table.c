@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "broker/core/mqtt/sessions/table.h"
 
+#include "broker/core/security/acl_table.h"
 #include "proto/base/amount.h"
 #include "proto/base/check.h"
 #include "proto/base/memory.h"
@@ -24,10 +25,58 @@ static void table_count_session(struct mqtt_table *t, const struct mqtt_session 
     t->session_bytes += sign * (s->bytes + s->state->progress.len);
 }
 
+const char *mqtt_session_client_id(const Leat__MqttSession *state)
+{
+    return state->shared_client_id[0] != '\0' ? state->shared_client_id
+                                              : state->client_id;
+}
+
+bool mqtt_session_can_reserve(const Leat__MqttSession *state)
+{
+    return !state->is_secondary && strcmp(state->client->principal, ACL_ANONYMOUS) != 0;
+}
+
+/* The order depends on the states alone, so all replicas have the same one. */
+static bool table_session_precedes(const Leat__MqttSession *a, const Leat__MqttSession *b)
+{
+    if (mqtt_session_can_reserve(a) != mqtt_session_can_reserve(b))
+        return mqtt_session_can_reserve(a);
+    return strcmp(a->client->principal, b->client->principal) < 0;
+}
+
+/* The map borrows its key from the first session, so it is put again at each change. */
+static void table_index_session(struct mqtt_table *t, struct mqtt_session *s)
+{
+    struct mqtt_session *first =
+        map_remove(&t->client_ids, bytes_of(mqtt_session_client_id(s->state)));
+    struct mqtt_session **at = &first;
+
+    while (*at != NULL && table_session_precedes((*at)->state, s->state))
+        at = &(*at)->next;
+    s->next = *at;
+    *at = s;
+    CHECK(map_put(&t->client_ids, bytes_of(mqtt_session_client_id(first->state)), first));
+}
+
+static void table_unindex_session(struct mqtt_table *t, const struct mqtt_session *s)
+{
+    struct mqtt_session *first =
+        map_remove(&t->client_ids, bytes_of(mqtt_session_client_id(s->state)));
+    struct mqtt_session **at = &first;
+
+    while (*at != s)
+        at = &(*at)->next;
+    *at = s->next;
+    if (first != NULL)
+        CHECK(map_put(&t->client_ids, bytes_of(mqtt_session_client_id(first->state)),
+                      first));
+}
+
 /* Leaves it without a state. */
 static void table_unlink_session(struct mqtt_table *t, struct mqtt_session *s)
 {
     table_count_session(t, s, SIZE_MAX);
+    table_unindex_session(t, s);
     map_remove(&t->sessions, bytes_of(s->state->client_id));
     leat__mqtt_session__free_unpacked(s->state, NULL);
 }
@@ -55,6 +104,7 @@ static void table_put_session(struct mqtt_table *t, Leat__MqttSession *state)
     s->bytes = SESSION_BYTES + rpc_packed_size(&state->base) - state->progress.len;
     s->settled = SETTLED_NOTHING;
     table_count_session(t, s, 1);
+    table_index_session(t, s);
     CHECK(map_put(&t->sessions, bytes_of(state->client_id), s));
 }
 
@@ -338,6 +388,7 @@ void mqtt_table_release(struct mqtt_table *t)
         free(topic);
     }
     map_release(&t->sessions);
+    map_release(&t->client_ids);
     map_release(&t->topics);
     heap_release(&t->due);
     *t = (struct mqtt_table){0};

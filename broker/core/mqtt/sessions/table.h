@@ -12,6 +12,7 @@ struct mqtt_job;
 struct mqtt_session {
     Leat__MqttSession *state;
     size_t bytes;
+    struct mqtt_session *next; /* with the same client id */
 
     /* The leader's (coordinator.c). */
     struct heap_node due;
@@ -60,11 +61,19 @@ struct mqtt_retained_topic {
 
 /* Zero is an empty one. */
 struct mqtt_table {
-    struct map sessions, topics; /* by client id, and by name */
+    struct map sessions, topics; /* by key (`state->client_id`), and by name */
+    /* The first session of each client id. Those that can reserve it precede the others.
+     */
+    struct map client_ids;
     struct heap due;
     size_t persistent_count, offline_count, retained_count;
     size_t session_bytes, retained_bytes;
 };
+
+/* The id that its client sends. */
+const char *mqtt_session_client_id(const Leat__MqttSession *state);
+/* It is neither secondary nor anonymous (client_ids.h). */
+bool mqtt_session_can_reserve(const Leat__MqttSession *state);
 
 /* No session has a job. */
 void mqtt_table_release(struct mqtt_table *t);

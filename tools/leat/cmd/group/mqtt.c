@@ -1,11 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * leat mqtt: list, describe, delete. */
+#include "proto/base/check.h"
 #include "tools/leat/cli/change.h"
 #include "tools/leat/cli/session.h"
 #include "tools/leat/cmd/run.h"
 
 #include <fnmatch.h>
+#include <stdlib.h>
 #include <string.h>
 
 static const struct column mqtt_columns[] = {
@@ -44,11 +46,16 @@ static void mqtt_fill_optional(struct table *t, int64_t value)
         table_absent(t);
 }
 
+static const char *mqtt_user_of(const leat_mqtt_session_row *row)
+{
+    return row->principal + (strncmp(row->principal, "User:", 5) == 0 ? 5 : 0);
+}
+
 static void mqtt_fill_cells(struct table *t, const char *id,
                             const leat_mqtt_session_row *row)
 {
     table_text(t, id);
-    table_text(t, row->principal + (strncmp(row->principal, "User:", 5) == 0 ? 5 : 0));
+    table_text(t, mqtt_user_of(row));
     table_text(t, row->node >= 0 ? "connected" : "offline");
     mqtt_fill_optional(t, row->node);
     table_number(t, row->since_ms);
@@ -87,15 +94,22 @@ int run_mqtt_list(struct invocation *i)
 /* `*reply` is set with EXIT_DONE. */
 static int mqtt_describe(struct invocation *i, leat_reply **reply)
 {
+    const char *user = flag_text(i, "user", NULL);
     leat_client *client = session_client(i->session);
+    char *principal = NULL;
     leat_error error;
+    int code = EXIT_DONE;
 
     if (client == NULL)
         return EXIT_REFUSED;
-    if (leat_mqtt_session_describe(client, i->arguments[0], reply,
-                                   session_timeout_ms(i->session), &error) != LEAT_OK)
-        return fail_error(i->output, &error);
-    return EXIT_DONE;
+    if (user != NULL)
+        CHECK(asprintf(&principal, "User:%s", user) >= 0);
+    if (leat_mqtt_user_session_describe(client, i->arguments[0], principal, reply,
+                                        session_timeout_ms(i->session),
+                                        &error) != LEAT_OK)
+        code = fail_error(i->output, &error);
+    free(principal);
+    return code;
 }
 
 int run_mqtt_describe(struct invocation *i)
@@ -131,16 +145,16 @@ int run_mqtt_delete(struct invocation *i)
     if (code != EXIT_DONE)
         return code;
     row = leat_reply_mqtt_session(reply, 0);
-    code =
-        change_confirm(i, &go, "delete the MQTT session of %s with %zu %s%s", shown,
-                       row->filter_count, plural(row->filter_count, "filter", "filters"),
-                       row->node >= 0 ? ", and close its connection" : "");
+    code = change_confirm(
+        i, &go, "delete the MQTT session of %s with %zu %s%s (user %s)", shown,
+        row->filter_count, plural(row->filter_count, "filter", "filters"),
+        row->node >= 0 ? ", and close its connection" : "", mqtt_user_of(row));
+    if (go &&
+        leat_mqtt_user_session_delete(session_client(i->session), id, row->principal,
+                                      session_timeout_ms(i->session), &error) != LEAT_OK)
+        code = fail_error(i->output, &error);
+    else if (go)
+        done(i->output, "deleted", id, "deleted the MQTT session of %s", shown);
     leat_reply_free(reply);
-    if (!go)
-        return code;
-    if (leat_mqtt_session_delete(session_client(i->session), id,
-                                 session_timeout_ms(i->session), &error) != LEAT_OK)
-        return fail_error(i->output, &error);
-    done(i->output, "deleted", id, "deleted the MQTT session of %s", shown);
-    return EXIT_DONE;
+    return code;
 }

@@ -32,6 +32,7 @@ foreach name, wraps : {
   'delivery/test_scan': '-Wl,--wrap=mqtt_match_record',
   'publishing/test_inbox': [],
   'delivery/test_outbox': [],
+  'sessions/test_client_ids': [],
   'sessions/test_ownership': [],
   'test_requests': '-Wl,--wrap=arena_lift',
   'retained/test_retained': '-Wl,--wrap=mqtt_record_pack,--wrap=restore_has_marked',

@@ -69,7 +69,8 @@ END_TEST
 static bool acl_allows_client(const char *user, const char *id, bool writes,
                               const char *filter)
 {
-    return mqtt_acl_allows(ACL, &(struct mqtt_identity){bytes_of(user), bytes_of(id)},
+    return mqtt_acl_allows(ACL,
+                           &(struct mqtt_identity){bytes_of(user), bytes_of(id), false},
                            writes, bytes_of(filter));
 }
 
@@ -92,6 +93,31 @@ START_TEST(a_client_id_cannot_widen_a_rule)
 }
 END_TEST
 
+START_TEST(a_reserved_client_id_applies_only_beside_the_user)
+{
+    const char *acl = "read=own/%c, read=both/%u/%c, read=all";
+    const struct mqtt_identity who = {bytes_of("u"), bytes_of("c"), true};
+
+    ck_assert(!mqtt_acl_allows(acl, &who, false, bytes_of("own/c")));
+    ck_assert(mqtt_acl_allows(acl, &who, false, bytes_of("both/u/c")));
+    ck_assert(mqtt_acl_allows(acl, &who, false, bytes_of("all")));
+}
+END_TEST
+
+START_TEST(an_acl_rule_can_name_the_subject_of_a_certificate)
+{
+    const char *acl = "CN=backend:read=a=b/#, write=x:read=y";
+    const struct mqtt_identity backend = {bytes_of("CN=backend"), bytes_of("c"), false},
+                               other = {bytes_of("backend"), bytes_of("c"), false};
+    char why[160];
+
+    ck_assert(mqtt_acl_check(acl, why) && !mqtt_acl_check("CN=backend:raed=a", why));
+    ck_assert(mqtt_acl_allows(acl, &backend, false, bytes_of("a=b/c")));
+    ck_assert(!mqtt_acl_allows(acl, &other, false, bytes_of("a=b/c")));
+    ck_assert(mqtt_acl_allows(acl, &other, true, bytes_of("x:read=y")));
+}
+END_TEST
+
 void add_tests(TCase *tc)
 {
     tcase_add_test(tc, an_invalid_setting_is_explained);
@@ -100,4 +126,6 @@ void add_tests(TCase *tc)
     tcase_add_test(tc, a_filter_needs_the_topics_up_to_the_rule_that_covers_it);
     tcase_add_test(tc, an_acl_rule_applies_to_its_user_action_and_filter);
     tcase_add_test(tc, a_client_id_cannot_widen_a_rule);
+    tcase_add_test(tc, a_reserved_client_id_applies_only_beside_the_user);
+    tcase_add_test(tc, an_acl_rule_can_name_the_subject_of_a_certificate);
 }

@@ -59,15 +59,6 @@ START_TEST(an_owner_that_misses_the_takeover_can_neither_store_nor_save)
 }
 END_TEST
 
-START_TEST(another_user_cannot_take_a_connected_session)
-{
-    struct device *d = CONNECT("a");
-
-    EXPECT(OPEN("a", .principal = "User:bob"), "CONNACK 87; closed");
-    EXPECT(d, "");
-}
-END_TEST
-
 START_TEST(a_session_ends_with_a_clean_start_or_its_expiry)
 {
     struct device *d;
@@ -305,7 +296,6 @@ void add_tests(TCase *tc)
     tcase_add_test(tc, a_takeover_waits_briefly_for_unread_input);
     tcase_add_loop_test(tc, an_owner_that_misses_the_takeover_can_neither_store_nor_save,
                         0, 2);
-    tcase_add_test(tc, another_user_cannot_take_a_connected_session);
     tcase_add_test(tc, a_session_ends_with_a_clean_start_or_its_expiry);
     tcase_add_test(tc, a_new_coordinator_keeps_sessions_and_their_ages);
     tcase_add_test(tc, only_a_normal_disconnect_discards_the_will);
