@@ -192,6 +192,8 @@ broker_core_sources = files(
   'mqtt/retained/versions.c',
   'mqtt/packets/rules.c',
   'mqtt/publishing/seal.c',
+  'mqtt/sessions/restore.c',
+  'mqtt/sessions/retained_backup.c',
   'mqtt/sessions/session.c',
   'mqtt/sessions/settle.c',
   'mqtt/shard.c',

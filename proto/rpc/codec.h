@@ -58,7 +58,7 @@ bool rpc_changes_cluster(enum rpc_api api, const ProtobufCMessage *request);
 
 /* The first field of a request, for the subjects that name it. */
 const char *rpc_subject_name(const ProtobufCMessage *request);
-/* The field `topic_id` of a request on RPC_ON_TOPIC. As strchr, it drops the const. */
+/* The field `topic_id` of a request that has one. As strchr, it drops the const. */
 ProtobufCBinaryData *rpc_topic_id(const ProtobufCMessage *request);
 
 /* Unpack `in` as a message of `type` into `arena`. INVALID_REQUEST if it is not one, or

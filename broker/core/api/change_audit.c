@@ -396,6 +396,20 @@ static void change_audit_reset(struct request *r, const Leat__GroupResetRequest 
     change_audit_end_topics(r, &topics);
 }
 
+static void change_audit_mqtt_retained(struct request *r,
+                                       const Leat__MqttRetainedImportRequest *q)
+{
+    change_audit_item(r, "restore %zu retained MQTT messages in topic %.256s",
+                      q->n_messages, q->topic);
+}
+
+static void change_audit_mqtt_session_restore(struct request *r,
+                                              const Leat__MqttSessionRestoreRequest *q)
+{
+    change_audit_item(r, "restore the MQTT session of %.256s of %.256s", q->client_id,
+                      q->session != NULL ? q->session->principal : "no user");
+}
+
 static void change_audit_mqtt_session(struct request *r,
                                       const Leat__MqttSessionDeleteRequest *q)
 {

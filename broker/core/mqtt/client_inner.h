@@ -231,6 +231,8 @@ struct mqtt_interest *mqtt_subscriber_interest(struct mqtt_client *c,
                                                struct mqtt_topic *t);
 struct mqtt_subscription *mqtt_subscription_new(struct mqtt_client *c,
                                                 struct bytes filter);
+/* Takes the sums over a session's filters. */
+bool mqtt_filters_fit_session(size_t count, size_t bytes, size_t levels);
 void mqtt_subscription_set(struct mqtt_subscription *sub, uint8_t options,
                            uint32_t identifier, bool owes_retained);
 void mqtt_subscription_add_start(struct mqtt_subscription *sub, struct mqtt_start start);

@@ -274,13 +274,19 @@ struct mqtt_error mqtt_subscriber_admit(struct mqtt_client *c, struct bytes filt
     return has_topic ? e : subscriber_deny(c, denied);
 }
 
+bool mqtt_filters_fit_session(size_t count, size_t bytes, size_t levels)
+{
+    return count <= SUBSCRIPTIONS_MAX && bytes <= FILTER_BYTES_MAX &&
+           levels <= FILTER_LEVELS_MAX;
+}
+
 static struct mqtt_error subscriber_check_room(struct mqtt_client *c, struct bytes filter)
 {
     const struct mqtt_subscriber *s = &c->subscriber;
 
-    if (s->subscriptions.count >= SUBSCRIPTIONS_MAX ||
-        s->filter_bytes + filter.len > FILTER_BYTES_MAX ||
-        s->filter_levels + mqtt_trie_levels(filter) > FILTER_LEVELS_MAX)
+    if (!mqtt_filters_fit_session(s->subscriptions.count + 1,
+                                  s->filter_bytes + filter.len,
+                                  s->filter_levels + mqtt_trie_levels(filter)))
         return (struct mqtt_error){
             MQTT_QUOTA_EXCEEDED,
             "a session may have 4,096 filters, with 256 KiB and 20,000 levels together"};

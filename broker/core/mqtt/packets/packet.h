@@ -133,6 +133,8 @@ struct mqtt_error mqtt_read_filters(const struct mqtt_frame *f, enum mqtt_versio
                                     struct mqtt_filters *out);
 /* The filter is valid. */
 bool mqtt_next_filter(struct mqtt_filters *all, struct bytes *filter, uint8_t *options);
+/* The byte that follows a filter in SUBSCRIBE. */
+bool mqtt_options_are_valid(uint8_t options, enum mqtt_version version);
 
 /* PUBACK, PUBREC, PUBREL or PUBCOMP. */
 struct mqtt_ack {

@@ -340,7 +340,7 @@ struct mqtt_error mqtt_read_connect(const struct mqtt_frame *f, struct mqtt_conn
     return e.reason ? e : mqtt_apply_properties(&properties, out);
 }
 
-static bool mqtt_options_are_valid(uint8_t options, enum mqtt_version version)
+bool mqtt_options_are_valid(uint8_t options, enum mqtt_version version)
 {
     return (options & MQTT_OPTION_QOS) < 3 &&
            options < (version == MQTT_5

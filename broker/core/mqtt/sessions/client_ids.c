@@ -13,9 +13,8 @@ static bool session_belongs_to(const struct mqtt_session *s, const char *princip
     return strcmp(s->state->client->principal, principal) == 0;
 }
 
-/* It is over, and has no will left to publish. */
-static bool session_is_vacant(const struct mqtt_coordinator *mc,
-                              const struct mqtt_session *s)
+bool mqtt_session_is_vacant(const struct mqtt_coordinator *mc,
+                            const struct mqtt_session *s)
 {
     return s->state->will == NULL && mqtt_session_is_over(mc, s);
 }
@@ -42,7 +41,7 @@ bool mqtt_client_id_is_reserved(const struct mqtt_coordinator *mc, const char *c
 {
     for (const struct mqtt_session *s = mqtt_sessions_with_id(mc, client_id);
          s != NULL && mqtt_session_can_reserve(s->state); s = s->next)
-        if (!session_belongs_to(s, principal) && !session_is_vacant(mc, s))
+        if (!session_belongs_to(s, principal) && !mqtt_session_is_vacant(mc, s))
             return true;
     return false;
 }
@@ -59,7 +58,7 @@ const char *mqtt_session_choose_key(struct mqtt_coordinator *mc, const char *cli
          s = s->next) {
         if (session_belongs_to(s, principal))
             return s->state->client_id;
-        if (session_is_vacant(mc, s))
+        if (mqtt_session_is_vacant(mc, s))
             vacant = s;
     }
     if (vacant != NULL)

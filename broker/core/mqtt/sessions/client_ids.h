@@ -17,6 +17,9 @@
 
 enum { MQTT_GENERATED_KEY_BYTES = 32 };
 
+/* It is over, and has no will left to publish. */
+bool mqtt_session_is_vacant(const struct mqtt_coordinator *mc,
+                            const struct mqtt_session *s);
 /* The first one, or NULL; `next` leads to the others. */
 struct mqtt_session *mqtt_sessions_with_id(const struct mqtt_coordinator *mc,
                                            const char *client_id);

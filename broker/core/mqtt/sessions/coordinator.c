@@ -109,6 +109,9 @@ static const char *mqtt_key_of(const struct request *r)
     case RPC_MQTT_RETAINED: return FIELD(Retained, topic);
     case RPC_MQTT_SESSIONS: return FIELD(Sessions, client_id);
     case RPC_MQTT_SESSION_DELETE: return FIELD(SessionDelete, client_id);
+    case RPC_MQTT_SESSION_RESTORE: return FIELD(SessionRestore, client_id);
+    case RPC_MQTT_RETAINED_EXPORT: return FIELD(RetainedExport, topic);
+    case RPC_MQTT_RETAINED_IMPORT: return FIELD(RetainedImport, topic);
     default: return NULL;
     }
 }
@@ -143,6 +146,10 @@ void mqtt_coordinator_request(struct mqtt_coordinator *mc, struct request *r)
         mqtt_list_sessions(mc, r);
     else if (api == RPC_MQTT_RETAINED)
         mqtt_retained_request(mc, r);
+    else if (api == RPC_MQTT_RETAINED_EXPORT || api == RPC_MQTT_RETAINED_IMPORT)
+        mqtt_retained_backup_request(mc, r);
+    else if (api == RPC_MQTT_SESSION_RESTORE)
+        mqtt_enqueue(mc, mqtt_key_of(r), r, mqtt_start_restore);
     else if (api == RPC_MQTT_SESSION_DELETE)
         mqtt_enqueue(mc, mqtt_key_of(r), r, mqtt_start_delete);
     else if (api == RPC_MQTT_UPDATE && FIELD(Update, owner) != NULL)

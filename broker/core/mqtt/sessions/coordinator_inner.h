@@ -30,6 +30,11 @@ const char *mqtt_client_id_of(const struct operation *op);
 void mqtt_start_connect(struct operation *op);
 void mqtt_start_update(struct operation *op);
 void mqtt_start_delete(struct operation *op);
+/* Makes the operation one on the user's session. NULL if there is none yet. */
+struct mqtt_session *mqtt_select_session(struct operation *op, const char *principal);
+/* Stores `next` as the selected session, which is absent or vacant, and gives it its key
+ * and its producer. Refuses the operation at the limits, where it evicts nothing. */
+void mqtt_create_offline_session(struct operation *op, Leat__MqttSession *next);
 /* Takes the next step of a session that is due. */
 void mqtt_start_due(struct operation *op);
 void mqtt_schedule(struct mqtt_coordinator *mc, struct mqtt_session *s);
@@ -54,6 +59,14 @@ void mqtt_retained_request(struct mqtt_coordinator *mc, struct request *r);
 void mqtt_retained_start(struct mqtt_coordinator *mc);
 void mqtt_retained_tick(struct mqtt_coordinator *mc);
 void mqtt_retained_stop(struct mqtt_coordinator *mc);
+
+/* restore.c */
+
+void mqtt_start_restore(struct operation *op);
+
+/* retained_backup.c: MQTT_RETAINED_EXPORT and MQTT_RETAINED_IMPORT. */
+
+void mqtt_retained_backup_request(struct mqtt_coordinator *mc, struct request *r);
 
 /* listing.c. Without a request it sets mc->backlog. */
 void mqtt_list_sessions(struct mqtt_coordinator *mc, struct request *r);

@@ -85,11 +85,38 @@ static int64_t listing_backlog(const struct listing *l, const Leat__MqttSession 
     return backlog;
 }
 
+/* A backup has no positions, and no state of a delivery. */
+static bool listing_fill_for_backup(struct request *r, const Leat__MqttProgress *p,
+                                    Leat__MqttSessionInfo *out)
+{
+    out->subscriptions =
+        gateway_messages(&r->arena, &leat__mqtt_filter__descriptor, p->n_filters);
+    out->topics =
+        (char **)request_alloc(r, (p->n_positions + p->n_pending) * sizeof(char *) + 1);
+    bool has_memory = out->topics != NULL;
+
+    for (size_t i = 0; has_memory && i < p->n_filters; i++) {
+        Leat__MqttFilter *f = out->subscriptions[out->n_subscriptions++];
+
+        f->options = p->filters[i]->options;
+        f->identifier = p->filters[i]->identifier;
+        has_memory = answer_bytes(r, mqtt_bytes(p->filters[i]->filter), &f->filter);
+    }
+    for (size_t i = 0; has_memory && i < p->n_positions + p->n_pending; i++) {
+        const char *topic = i < p->n_positions ? p->positions[i]->topic
+                                               : p->pending[i - p->n_positions]->topic;
+
+        has_memory = (out->topics[out->n_topics++] = answer_text(r, topic)) != NULL;
+    }
+    return has_memory;
+}
+
 static bool listing_fill(const struct listing *l, const Leat__MqttSession *state,
                          const Leat__MqttProgress *p, Leat__MqttSessionInfo *out)
 {
     struct request *r = l->request;
 
+    out->is_secondary = state->is_secondary;
     out->node_id = state->owner != NULL ? state->owner->node_id : -1;
     out->since_ms = state->since_ms;
     out->expiry_s = state->expiry_s;
@@ -108,6 +135,8 @@ static bool listing_fill(const struct listing *l, const Leat__MqttSession *state
             return false;
     }
     return out->filters != NULL &&
+           (!REQUEST_AS(Leat__MqttSessionsRequest, r)->is_for_backup ||
+            listing_fill_for_backup(r, p, out)) &&
            (out->client_id = answer_text(r, mqtt_session_client_id(state))) != NULL &&
            (out->principal = answer_text(r, state->client->principal)) != NULL &&
            (out->host = answer_text(r, state->client->host)) != NULL;
@@ -167,6 +196,7 @@ static Leat__MqttSessionsResponse *listing_make_answer(const struct listing *l,
         if (s != NULL)
             sorted[count++] = s;
     }
+    a->is_for_backup = REQUEST_AS(Leat__MqttSessionsRequest, r)->is_for_backup;
     qsort((void *)sorted, count, sizeof(void *), listing_compare);
     for (size_t i = 0; i < count && !(a->has_more = bytes >= SESSION_PAGE_BYTES); i++)
         if (!listing_add_client_id(l, sorted[i], a, &bytes))

@@ -27,8 +27,7 @@ static struct mqtt_session *session_of(const struct operation *op)
     return map_get(&op->replica->mqtt->table->sessions, bytes_of(op->member_id));
 }
 
-/* Makes the operation one on the user's session. NULL if there is none yet. */
-static struct mqtt_session *session_select(struct operation *op, const char *principal)
+struct mqtt_session *mqtt_select_session(struct operation *op, const char *principal)
 {
     char generated[MQTT_GENERATED_KEY_BYTES];
 
@@ -394,17 +393,25 @@ static const struct mqtt_session *session_next_candidate(struct mqtt_coordinator
     return s;
 }
 
-/* At the limit, a session that is offline and holds nothing makes room. */
-static bool connect_admit_session(struct operation *op, size_t bytes)
+/* For one more persistent session. */
+static bool session_reserve_room(struct operation *op, size_t bytes)
 {
     struct mqtt_coordinator *mc = op->replica->mqtt;
     const size_t most =
         (size_t)config_number(mc->node->o.config, CONFIG_MQTT_SESSIONS_MAX) /
         INTERNAL_PARTITIONS;
 
-    if (mc->table->persistent_count + mc->admitted_count < most &&
-        mqtt_state_has_room(mc, bytes, false) &&
-        operation_reserve(op, MEMORY_MQTT, bytes))
+    return mc->table->persistent_count + mc->admitted_count < most &&
+           mqtt_state_has_room(mc, bytes, false) &&
+           operation_reserve(op, MEMORY_MQTT, bytes);
+}
+
+/* At the limit, a session that is offline and holds nothing makes room. */
+static bool connect_admit_session(struct operation *op, size_t bytes)
+{
+    struct mqtt_coordinator *mc = op->replica->mqtt;
+
+    if (session_reserve_room(op, bytes))
         return true;
     for (size_t left = mc->table->sessions.count, looks = 0;
          left > 0 && looks < EVICTION_LOOKS; left--) {
@@ -441,13 +448,29 @@ static struct mqtt_producer connect_choose_producer(struct mqtt_coordinator *mc,
     return p;
 }
 
+/* Sets the key and the producer of `next`, which follows the operation's session. */
+static void session_succeed(struct operation *op, Leat__MqttSession *next)
+{
+    struct mqtt_coordinator *mc = op->replica->mqtt;
+    const struct mqtt_session *s = session_of(op);
+    const struct mqtt_producer producer =
+        connect_choose_producer(mc, s != NULL ? s->state : NULL);
+
+    next->client_id = op->member_id;
+    if (strcmp(next->client_id, mqtt_client_id_of(op)) != 0)
+        next->shared_client_id = answer_constant(mqtt_client_id_of(op));
+    next->since_ms = op->replica->now.wall_ms;
+    next->producer_id = producer.id;
+    next->producer_epoch = producer.epoch;
+    next->is_unsettled = s != NULL && session_fence_left_ms(mc, s) > 0;
+}
+
 static void connect_store(struct operation *op, const Leat__MqttConnectRequest *q,
                           const struct mqtt_session *s, bool is_secondary)
 {
     const Leat__MqttSession *old = s != NULL ? s->state : NULL;
     struct mqtt_coordinator *mc = op->replica->mqtt;
     Leat__MqttSession next = LEAT__MQTT_SESSION__INIT;
-    struct mqtt_producer producer;
 
     if (q->expiry_s > 0 && (old == NULL || old->expiry_s == 0)) {
         if (!connect_admit_session(op, rpc_packed_size(&q->base))) {
@@ -457,19 +480,12 @@ static void connect_store(struct operation *op, const Leat__MqttConnectRequest *
         mc->admitted_count++;
         op->counter = &mc->admitted_count;
     }
-    next.client_id = op->member_id;
-    if (strcmp(next.client_id, q->client_id) != 0)
-        next.shared_client_id = q->client_id;
+    session_succeed(op, &next);
     next.is_secondary = is_secondary;
     next.client = q->client;
     next.owner = q->owner;
-    next.since_ms = op->replica->now.wall_ms;
     next.expiry_s = q->expiry_s;
     next.will = q->will;
-    producer = connect_choose_producer(mc, old);
-    next.producer_id = producer.id;
-    next.producer_epoch = producer.epoch;
-    next.is_unsettled = s != NULL && session_fence_left_ms(mc, s) > 0;
     next.was_present = old != NULL && !q->clean_start && !mqtt_session_is_over(mc, s);
     if (next.was_present)
         next.progress = old->progress;
@@ -489,7 +505,7 @@ void mqtt_start_connect(struct operation *op)
 {
     const Leat__MqttConnectRequest *q = REQUEST_AS(Leat__MqttConnectRequest, op->request);
     struct mqtt_coordinator *mc = op->replica->mqtt;
-    struct mqtt_session *s = session_select(op, q->client->principal);
+    struct mqtt_session *s = mqtt_select_session(op, q->client->principal);
     const bool is_secondary =
         mqtt_client_id_is_reserved(mc, q->client_id, q->client->principal);
     Leat__MqttSession old =
@@ -521,6 +537,33 @@ void mqtt_start_connect(struct operation *op)
 }
 
 /* ---- other requests ---- */
+
+static void session_on_created(struct operation *op)
+{
+    struct mqtt_session *s = session_of(op);
+
+    s->heard_ms = s->offline_ms = op->replica->now.mono_ms;
+    session_on_stored(op);
+}
+
+void mqtt_create_offline_session(struct operation *op, Leat__MqttSession *next)
+{
+    struct mqtt_coordinator *mc = op->replica->mqtt;
+
+    CHECK(session_of(op) == NULL || mqtt_session_is_vacant(mc, session_of(op)));
+    CHECK(next->owner == NULL && next->will == NULL);
+    if (next->expiry_s == 0 || !session_reserve_room(op, rpc_packed_size(&next->base))) {
+        operation_refuse(
+            op, STATUS_TOO_MANY,
+            "there is no room for another MQTT session: see mqtt.sessions.max, "
+            "mqtt.session.expiry.max.ms and memory.limit");
+        return;
+    }
+    mc->admitted_count++;
+    op->counter = &mc->admitted_count;
+    session_succeed(op, next);
+    session_store(op, next, session_on_created);
+}
 
 /* Positions and open exchanges change a session's size a little all the time. */
 static bool update_has_room(struct operation *op, const struct mqtt_session *s,

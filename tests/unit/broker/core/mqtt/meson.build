@@ -34,6 +34,8 @@ foreach name, wraps : {
   'delivery/test_outbox': [],
   'sessions/test_client_ids': [],
   'sessions/test_ownership': [],
+  'sessions/test_restore': [],
+  'sessions/test_retained_backup': [],
   'test_requests': '-Wl,--wrap=arena_lift',
   'retained/test_retained': '-Wl,--wrap=mqtt_record_pack,--wrap=restore_has_marked',
   'delivery/test_subscriber': [],

@@ -38,9 +38,8 @@ START_TEST(hello_tells_what_the_broker_is)
                        "frame_bytes_max=104857600 apis=",
                        LEAT_VERSION);
 
-    /* Numbers from 60 on are for brokers. */
     for (size_t i = 0; rpc_api_at(i) != NULL; i++)
-        if (rpc_api_at(i)->api < 60)
+        if (rpc_api_at(i)->senders != RPC_FROM_BROKERS)
             len += snprintf(expected + len, sizeof expected - (size_t)len, "%d ",
                             rpc_api_at(i)->api);
     snprintf(expected + len, sizeof expected - (size_t)len, "batch_bytes_max=1048588\n");
