@@ -20,7 +20,8 @@ static void fuzz_check_frame(const struct backup_reader *r, const struct backup_
     int64_t next = 0;
     struct batch b;
 
-    if (f->kind == BACKUP_HEADER || f->kind == BACKUP_SECURITY || f->kind == BACKUP_END)
+    if (f->kind == BACKUP_HEADER || f->kind == BACKUP_SECURITY ||
+        f->kind == BACKUP_MQTT_SESSION || f->kind == BACKUP_END)
         return;
     CHECK(f->topic < r->topic_count);
     t = &r->topics[f->topic];

@@ -44,6 +44,7 @@ foreach name, how : {
   'broker/test_start': [['system', 'plain', 'threads'], 1],
   'cli/test_backup': [['cluster'], 2],
   'cli/test_backup_consistency': [['cluster'], 1],
+  'cli/test_backup_mqtt': [['cluster'], 1],
   'cli/test_cli': [['system', 'threads'], 2],
   'cli/test_cluster_cli': [['cluster'], 2],
   'cli/test_completion': [['system'], 1],

@@ -3,6 +3,7 @@
 """MQTT sessions, wills and retained messages through an upgrade from 0.18.0 and a rollback.
 Before each change of a broker's release, clients leave state that is checked after it."""
 from leat_cluster import Cluster
+from leat_login import PASSWORD
 from leat_mqtt import PUBCOMP, PUBREC, PUBREL, RETAIN_AS_PUBLISHED, SUBSCRIPTIONS, Device
 from leat_system import SystemTest, main, until
 from releases import FOURTH
@@ -111,6 +112,47 @@ class FourthRelease(SystemTest):
         node = self.cluster.node(1)
         for step, leatd in enumerate([None, self.old] * 2):
             self.install(step, node, leatd, node.stop if step < 2 else node.kill)
+
+    def test_the_sessions_of_two_users_with_one_id_survive_a_rollback(self):
+        node = self.broker(args=[*SUBSCRIPTIONS, "--listener.mqtt.login", "PLAIN",
+                                 "--listener.mqtt.login.plain.without.tls", "true"])
+
+        def restart(leatd):
+            node.stop()
+            node.leatd = leatd
+            node.start()
+
+        def visit(user):
+            device = self.connect(node, "shared", user=user, password=PASSWORD, keep=True)
+            device.leave()
+            return device.present
+
+        for user in "al", "bo":
+            node.leat("user", "add", user, input=PASSWORD, check=True)
+            self.assertFalse(visit(user))
+        restart(FOURTH.program("leatd"))
+        self.assertTrue(visit("al"))
+        self.assertIn("leat-shared-", node.leat("mqtt", "list", check=True).stdout)
+        restart(None)
+        self.assertEqual([visit("al"), visit("bo")], [True, True])
+
+    def test_backup_and_restore_leave_out_what_an_old_coordinator_has(self):
+        self.start(2)
+        node, file = self.cluster.node(1), f"{self.directory}/backup"
+        self.assertIn("lacks any MQTT sessions", node.leat("backup", "-n", check=True).stderr)
+        node.stop()
+        node.leatd = None
+        node.start()
+        self.wait_until_healthy()
+        node.leat("backup", "-f", file + "-mixed", check=True)
+
+        source = self.broker("source", args=[*SUBSCRIPTIONS, "--mqtt.rules", "#=state"])
+        for number in range(16):
+            device = self.connect(source, f"d{number}", keep=True)
+            self.assertEqual(device.publish("a", b"x", retain=True), 0)
+            device.leave()
+        source.leat("backup", "-f", file, check=True)
+        self.assertIn("release is too old", node.leat("restore", "-f", file, check=True).stderr)
 
     def test_a_rolling_upgrade_and_rollback(self):
         self.start(3)

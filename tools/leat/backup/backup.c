@@ -98,6 +98,9 @@ static int backup_write_all(struct backup *b)
     if (code != EXIT_DONE)
         return code;
     backup_write_last_commits(b);
+    code = backup_write_mqtt_state(b);
+    if (code != EXIT_DONE)
+        return code;
     security_write(&b->security, w);
     backup_write_end(w);
     if (w->error == 0 &&
@@ -149,11 +152,14 @@ static int backup_write_to(struct backup *b, struct backup_destination *d)
 static void backup_report(const struct backup *b, const char *path, bool is_dry_run)
 {
     const struct output *o = b->invocation->output;
-    char topics[96], records[32], bytes[32], security[SECURITY_TEXT];
+    char topics[96], records[32], bytes[32], security[SECURITY_TEXT],
+        mqtt[MQTT_STATE_TEXT];
     size_t count = 0;
 
     for (size_t i = 0; i < b->topic_count; i++)
         count += !b->topics[i].is_deleted || b->topics[i].was_copied;
+    if (b->header.has_mqtt)
+        say(o, "the backup includes %s", mqtt_counts_text(b->mqtt_counts, mqtt));
     if (b->header.has_security)
         say(o, "the backup includes %s; keep it secret",
             security_text(&b->security, security));
@@ -195,11 +201,14 @@ int run_backup(struct invocation *i)
         code = security_fetch(&b.security, &b.calls);
     if (code == EXIT_DONE)
         code = backup_describe(&b);
+    if (code == EXIT_DONE && !flag_given(i, "no-mqtt"))
+        code = backup_fetch_mqtt(&b);
     if (code == EXIT_DONE && !is_dry_run)
         code = backup_write_to(&b, &d);
     if (code == EXIT_DONE)
         backup_report(&b, d.path, is_dry_run);
     calls_cancel(&b.calls);
+    mqtt_state_release(&b.mqtt);
     security_release(&b.security);
     map_release(&b.by_name);
     map_release(&b.deleted_ids);

@@ -4,10 +4,13 @@
 #pragma once
 
 #include "tools/leat/backup/calls.h"
+#include "tools/leat/backup/mqtt_state.h"
 #include "tools/leat/backup/security.h"
 #include "tools/leat/backup/tombstone_guard.h"
 #include "tools/leat/backup/transaction_outcomes.h"
 #include "tools/leat/output/progress.h"
+
+enum { COORDINATORS = 16 }; /* partitions of __groups */
 
 struct source_partition {
     int32_t unclean_epoch; /* of its last unclean election; 0: none known */
@@ -63,7 +66,15 @@ struct backup {
     bool is_catching_up;   /* all that existed at the start is written */
     bool has_new_commits;  /* they were read again after the first were written */
     struct security_items security;
+    struct mqtt_state mqtt;
+    struct mqtt_counts mqtt_counts;
 };
+
+/* backup_mqtt.c: after backup_describe, fetches sessions and retained messages, and sets
+ * `header.has_mqtt`. What the cluster does not return is left out with a warning. */
+int backup_fetch_mqtt(struct backup *b);
+/* After the ends of the partitions. */
+int backup_write_mqtt_state(struct backup *b);
 
 /* backup_describe.c: topics, settings, committed offsets, and after these the ends of the
  * partitions, so that no consumer's progress is ahead of the records in the backup. */

@@ -14,7 +14,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-enum { COORDINATORS = 16, CUT_ATTEMPTS_MAX = 10 };
+enum { CUT_ATTEMPTS_MAX = 10 };
 
 struct backup_tails {
     struct tail_reader reader;

@@ -14,7 +14,9 @@
 
 enum {
     BACKUP_VERSION = 1,
-    BACKUP_VERSION_SECURITY = 2, /* the same, and may have users, ACLs and quotas */
+    BACKUP_VERSION_SECURITY = 2,      /* the same, and may have users, ACLs and quotas */
+    BACKUP_VERSION_MQTT = 3,          /* as 1, and may have MQTT state */
+    BACKUP_VERSION_SECURITY_MQTT = 4, /* may have both */
     BACKUP_FRAME_MAX = 66 * 1024 * 1024, /* the largest batch of a log fits */
     BACKUP_PARTITIONS_MAX = 1000000,     /* of all topics, as partitions.max */
     BACKUP_SETTINGS_MAX = 256,
@@ -33,13 +35,15 @@ enum backup_kind {
     BACKUP_END = 6,
     BACKUP_TOPIC_DELETED = 7,
     BACKUP_SECURITY = 8,
+    BACKUP_MQTT_SESSION = 9,
+    BACKUP_MQTT_RETAINED = 10,
 };
 
 struct backup_header {
     int64_t created_ms;
     struct uuid cluster_id;
     int32_t brokers;
-    bool has_security; /* stored as the version */
+    bool has_security, has_mqtt; /* stored as the version */
 };
 
 struct backup_setting {
@@ -101,6 +105,9 @@ void backup_write_partition_end(struct backup_writer *w, uint32_t topic,
                                 int32_t partition, struct backup_range range);
 void backup_write_topic_deleted(struct backup_writer *w, uint32_t topic);
 void backup_write_security(struct backup_writer *w, uint8_t type, struct bytes message);
+/* `topic` is ignored for a session. */
+void backup_write_mqtt(struct backup_writer *w, enum backup_kind kind, uint32_t topic,
+                       struct bytes message);
 void backup_write_end(struct backup_writer *w);
 
 /* ---- reading ---- */
@@ -116,6 +123,7 @@ struct backup_frame {
     size_t commit_count;
     uint8_t security_type; /* security.h validates these two */
     struct bytes security_message;
+    struct bytes mqtt_message; /* not empty; the caller unpacks it */
 };
 
 struct backup_reader {

@@ -236,6 +236,19 @@ static bool backup_parse_security(const struct backup_reader *r, struct reader *
     return r->header.has_security && r->complete_count == r->partition_count;
 }
 
+static bool backup_parse_mqtt(const struct backup_reader *r, struct reader *in,
+                              struct backup_frame *f)
+{
+    if (f->kind == BACKUP_MQTT_RETAINED) {
+        f->topic = read_u32(in);
+        if (f->topic >= r->topic_count || r->topics[f->topic].is_deleted)
+            return false;
+    }
+    f->mqtt_message = read_bytes(in, reader_left(in));
+    return r->header.has_mqtt && r->complete_count == r->partition_count &&
+           f->mqtt_message.len > 0;
+}
+
 /* The order of frames is that of FORMAT.md. */
 static bool backup_parse_body(struct backup_reader *r, struct reader *in,
                               struct backup_frame *f)
@@ -252,6 +265,8 @@ static bool backup_parse_body(struct backup_reader *r, struct reader *in,
     case BACKUP_PARTITION_END: return backup_parse_partition_end(r, in, f);
     case BACKUP_TOPIC_DELETED: return backup_parse_topic_deleted(r, in, f);
     case BACKUP_SECURITY: return backup_parse_security(r, in, f);
+    case BACKUP_MQTT_SESSION:
+    case BACKUP_MQTT_RETAINED: return backup_parse_mqtt(r, in, f);
     case BACKUP_END:
         return read_u64(in) == r->bytes && r->complete_count == r->partition_count;
     }
@@ -285,7 +300,8 @@ static bool backup_read_preamble(struct backup_reader *r)
     uint8_t preamble[BACKUP_PREAMBLE] = {0};
     const bool is_whole = backup_read_exactly(r, preamble, sizeof preamble);
     const uint32_t version = load_u32(preamble + BACKUP_MAGIC_BYTES);
-    const bool is_known = version == BACKUP_VERSION || version == BACKUP_VERSION_SECURITY;
+    const bool is_known =
+        version >= BACKUP_VERSION && version <= BACKUP_VERSION_SECURITY_MQTT;
 
     if (!ferror(r->file) && memcmp(preamble, BACKUP_MAGIC, BACKUP_MAGIC_BYTES) != 0) {
         snprintf(r->why, sizeof r->why,
@@ -293,11 +309,14 @@ static bool backup_read_preamble(struct backup_reader *r)
                  "decompressed first");
         return false;
     }
-    r->header.has_security = version == BACKUP_VERSION_SECURITY;
+    r->header.has_security =
+        version == BACKUP_VERSION_SECURITY || version == BACKUP_VERSION_SECURITY_MQTT;
+    r->header.has_mqtt =
+        version == BACKUP_VERSION_MQTT || version == BACKUP_VERSION_SECURITY_MQTT;
     if (is_whole && !is_known)
         snprintf(r->why, sizeof r->why,
                  "has format version %" PRIu32 "; this release reads versions up to %d",
-                 version, BACKUP_VERSION_SECURITY);
+                 version, BACKUP_VERSION_SECURITY_MQTT);
     r->crc = crc32c(0, preamble, sizeof preamble);
     r->bytes = sizeof preamble;
     return is_whole && is_known;
@@ -316,7 +335,8 @@ bool backup_read(struct backup_reader *r, struct backup_frame *f)
         !backup_read_exactly(r, head, sizeof head))
         return false;
     len = load_u32(head + 1);
-    if (head[0] < BACKUP_HEADER || head[0] > BACKUP_SECURITY || len > BACKUP_FRAME_MAX)
+    if (head[0] < BACKUP_HEADER || head[0] > BACKUP_MQTT_RETAINED ||
+        len > BACKUP_FRAME_MAX)
         return backup_refuse_damaged(r, "has an impossible kind or length");
     r->body = buf_new(len + BACKUP_FRAME_TAIL);
     if (r->body == NULL) {

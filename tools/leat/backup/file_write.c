@@ -50,12 +50,14 @@ static void backup_write_string(struct writer *fields, struct bytes text)
 
 void backup_write_header(struct backup_writer *w, const struct backup_header *h)
 {
+    static const uint32_t versions[2][2] = {
+        {BACKUP_VERSION, BACKUP_VERSION_SECURITY},
+        {BACKUP_VERSION_MQTT, BACKUP_VERSION_SECURITY_MQTT}};
     uint8_t preamble[BACKUP_PREAMBLE] = BACKUP_MAGIC;
     struct writer fields = writer_growing();
 
     CHECK(w->bytes == 0);
-    store_u32(preamble + BACKUP_MAGIC_BYTES,
-              h->has_security ? BACKUP_VERSION_SECURITY : BACKUP_VERSION);
+    store_u32(preamble + BACKUP_MAGIC_BYTES, versions[h->has_mqtt][h->has_security]);
     backup_write_summed(w, preamble, sizeof preamble);
     write_i64(&fields, h->created_ms);
     write_bytes(&fields, h->cluster_id.id, UUID_BYTES);
@@ -138,6 +140,17 @@ void backup_write_security(struct backup_writer *w, uint8_t type, struct bytes m
 
     write_u8(&fields, type);
     backup_write_frame(w, BACKUP_SECURITY, &fields, message);
+}
+
+void backup_write_mqtt(struct backup_writer *w, enum backup_kind kind, uint32_t topic,
+                       struct bytes message)
+{
+    struct writer fields = writer_growing();
+
+    CHECK(kind == BACKUP_MQTT_SESSION || kind == BACKUP_MQTT_RETAINED);
+    if (kind == BACKUP_MQTT_RETAINED)
+        write_u32(&fields, topic);
+    backup_write_frame(w, kind, &fields, message);
 }
 
 void backup_write_end(struct backup_writer *w)

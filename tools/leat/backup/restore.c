@@ -19,9 +19,18 @@
 static bool restore_read_frame(struct restore *r, struct backup_frame *f)
 {
     while (!session_interrupted() && backup_read(&r->reader, f)) {
-        if (f->kind != BACKUP_SECURITY)
+        const bool is_mqtt =
+            f->kind == BACKUP_MQTT_SESSION || f->kind == BACKUP_MQTT_RETAINED;
+
+        if (f->kind != BACKUP_SECURITY && !is_mqtt)
             return true;
-        if (!security_add(&r->security, f->security_type, f->security_message)) {
+        if (is_mqtt && !restore_add_mqtt(r, f)) {
+            snprintf(r->reader.why, sizeof r->reader.why,
+                     "is damaged: an MQTT session or retained message is not valid");
+            break;
+        }
+        if (!is_mqtt &&
+            !security_add(&r->security, f->security_type, f->security_message)) {
             snprintf(r->reader.why, sizeof r->reader.why,
                      "is damaged: a user, ACL or quota is not valid");
             break;
@@ -78,6 +87,7 @@ static void restore_init_target(struct restore *r, struct target_topic *t,
     t->replication = replication;
     t->name = must_alloc(size);
     snprintf(t->name, size, "%s%s", prefix, t->source->name);
+    CHECK(map_put(&r->mqtt_topics, bytes_of(t->source->name), t));
     t->partitions =
         must_zalloc((size_t)t->source->partition_count * sizeof *t->partitions);
     for (int32_t n = 0; n < t->source->partition_count; n++) {
@@ -151,12 +161,13 @@ static void restore_report(const struct restore *r, const char *verb)
     };
     const struct output *o = r->invocation->output;
     struct table *table = table_new(o, columns, sizeof columns / sizeof columns[0]);
+    const bool is_only_mqtt = flag_given(r->invocation, "only-mqtt");
     char cluster[UUID_TEXT], time[32];
 
     for (size_t at = 0; at < r->topic_count; at++) {
         const struct target_topic *t = &r->topics[at];
 
-        if (t->state == TARGET_SKIPPED || t->source->is_deleted)
+        if (t->state == TARGET_SKIPPED || t->source->is_deleted || is_only_mqtt)
             continue;
         table_text(table, t->name);
         table_number(table, t->source->partition_count);
@@ -164,7 +175,7 @@ static void restore_report(const struct restore *r, const char *verb)
         table_number(table, (int64_t)t->source->records);
         table_number(table, (int64_t)t->source->bytes);
     }
-    table_print(table, flag_given(r->invocation, "no-topics")
+    table_print(table, is_only_mqtt || flag_given(r->invocation, "no-topics")
                            ? NULL
                            : "the backup has no topics");
     uuid_format(r->reader.header.cluster_id, cluster);
@@ -181,6 +192,29 @@ static int restore_plan_security(struct restore *r, bool verifies)
                     "%s has no users, ACLs and quotas: it was written without --security",
                     r->path);
     return verifies ? EXIT_DONE : security_check_rights(&r->calls);
+}
+
+static int restore_finish_mqtt(struct restore *r, bool writes)
+{
+    const struct output *o = r->invocation->output;
+    char text[MQTT_STATE_TEXT];
+    int code;
+
+    if (r->unselected_sessions > 0)
+        say(o, "%zu MQTT %s left out because of --prefix", r->unselected_sessions,
+            plural(r->unselected_sessions, "session is", "sessions are"));
+    if (r->mqtt_counts.sessions + r->mqtt_counts.retained == 0)
+        return EXIT_DONE;
+    if (!writes) {
+        say(o, "the backup has %s", mqtt_counts_text(r->mqtt_counts, text));
+        return EXIT_DONE;
+    }
+    r->calls.ignores_signals = false;
+    r->calls.timeout_ms = session_patience_ms(r->invocation->session);
+    code = restore_write_mqtt(r);
+    if (code != EXIT_DONE && !flag_given(r->invocation, "only-mqtt"))
+        print_error("leat: the topics are complete; add --only-mqtt to repeat the rest");
+    return code;
 }
 
 /* After the topics: a restored ACL or quota may restrict this client. */
@@ -212,6 +246,8 @@ static int restore_run(struct restore *r, int32_t replication)
 {
     struct invocation *i = r->invocation;
     const bool verifies = flag_given(i, "verify"), is_dry_run = change_is_dry_run(i);
+    const bool writes = !verifies && !is_dry_run,
+               has_topics = !flag_given(i, "only-mqtt");
     struct backup_frame f;
     int code = EXIT_DONE;
 
@@ -223,12 +259,14 @@ static int restore_run(struct restore *r, int32_t replication)
         code = restore_read_topics(r, &f, replication);
     if (code == EXIT_DONE)
         code = restore_plan_security(r, verifies);
-    if (code == EXIT_DONE && !verifies)
+    if (code == EXIT_DONE && !verifies && has_topics)
         code = restore_plan(r);
     if (code == EXIT_DONE)
-        code = verifies || is_dry_run ? restore_read_rest(r, &f) : restore_write(r, &f);
+        code = writes && has_topics ? restore_write(r, &f) : restore_read_rest(r, &f);
     if (code == EXIT_DONE)
-        code = restore_finish_security(r, !verifies && !is_dry_run);
+        code = restore_finish_mqtt(r, writes);
+    if (code == EXIT_DONE)
+        code = restore_finish_security(r, writes);
     if (code == EXIT_DONE)
         restore_report(r, verifies     ? "verified"
                           : is_dry_run ? "would: restore"
@@ -252,6 +290,10 @@ int run_restore(struct invocation *i)
         (i->argument_count > 0 || !flag_given(i, "security")))
         return fail(i->output, EXIT_USAGE,
                     "--no-topics needs --security, and takes no TOPIC");
+    if (flag_given(i, "only-mqtt") &&
+        (flag_given(i, "no-mqtt") || flag_given(i, "no-topics")))
+        return fail(i->output, EXIT_USAGE,
+                    "--only-mqtt cannot be used with --no-mqtt or --no-topics");
     if (is_stdin && isatty(STDIN_FILENO))
         return fail(i->output, EXIT_USAGE,
                     "stdin is a terminal: give -f PATH, or use a pipe");
@@ -267,6 +309,8 @@ int run_restore(struct invocation *i)
         free(r.topics[at].partitions);
     }
     free(r.topics);
+    map_release(&r.mqtt_topics);
+    mqtt_state_release(&r.mqtt);
     security_release(&r.security);
     backup_reader_release(&r.reader);
     if (!is_stdin)

@@ -7,6 +7,7 @@
 #pragma once
 
 #include "tools/leat/backup/calls.h"
+#include "tools/leat/backup/mqtt_state.h"
 #include "tools/leat/backup/security.h"
 #include "tools/leat/output/progress.h"
 
@@ -58,11 +59,15 @@ struct restore {
     size_t buffered_bytes;
     struct progress progress;
     struct security_items security;
-    uint64_t records, bytes; /* acknowledged or under way */
+    struct mqtt_state mqtt; /* what is selected of it */
+    struct mqtt_counts mqtt_counts;
+    struct map mqtt_topics;     /* the selected ones, by their names in the backup */
+    size_t unselected_sessions; /* because of --prefix */
+    uint64_t records, bytes;    /* acknowledged or under way */
 };
 
-/* restore.c: the next frame; those of users, ACLs and quotas go to `security` instead.
- * False with the error printed and `*code` set. */
+/* restore.c: the next frame; those of users, ACLs, quotas and MQTT go to `security` and
+ * `mqtt` instead. False with the error printed and `*code` set. */
 bool restore_read(struct restore *r, struct backup_frame *f, int *code);
 
 /* restore_topics.c. Learn `brokers` and `request_bytes_max`. */
@@ -80,6 +85,12 @@ void restore_roll_back(struct restore *r);
 /* restore_records.c: write the committed offsets and the batches, from the frame `f` to
  * the end of the file, and wait until all are acknowledged. */
 int restore_copy_records(struct restore *r, struct backup_frame *f);
+
+/* restore_mqtt.c. Takes a frame of MQTT state; false if that is not valid. */
+bool restore_add_mqtt(struct restore *r, const struct backup_frame *f);
+/* Once the selected topics are complete, or with --only-mqtt. Each request is idempotent.
+ * What the cluster refuses is a warning, and with --only-mqtt a failure. */
+int restore_write_mqtt(struct restore *r);
 
 /* restore_settings.c. */
 struct restore_settings {

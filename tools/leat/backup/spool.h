@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Holds fetched batches until it is known which of them belong in the backup: in memory,
- * and beyond SPOOL_MEMORY_BYTES in a file without a name in $TMPDIR. */
+ * Holds fetched batches or MQTT state until they can be written: in memory, and
+ * beyond SPOOL_MEMORY_BYTES in a file without a name in $TMPDIR. */
 #pragma once
 
 #include "proto/base/bytes.h"
