@@ -248,6 +248,12 @@ static struct mqtt_error mqtt_client_take_packet(struct mqtt_client *c,
     return e;
 }
 
+void mqtt_client_on_input(struct mqtt_client *c)
+{
+    if (c->state == CLIENT_OPEN)
+        c->heard_ms = c->node->now.mono_ms;
+}
+
 void mqtt_client_take(struct mqtt_client *c, const struct mqtt_frame *frame,
                       const uint8_t *packet)
 {
@@ -256,7 +262,7 @@ void mqtt_client_take(struct mqtt_client *c, const struct mqtt_frame *frame,
     CHECK(c->state != CLIENT_CONNECTING);
     if (c->state != CLIENT_OPEN)
         return;
-    c->heard_ms = c->node->now.mono_ms;
+    mqtt_client_on_input(c);
     e = mqtt_client_take_packet(c, frame, (struct bytes){packet, frame->bytes});
     if (e.reason)
         mqtt_client_fail(c, e);

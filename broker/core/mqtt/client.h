@@ -24,7 +24,8 @@ struct mqtt_host {
     bool (*has_room)(void *ctx);
     /* After the output. `why` is for the log, or NULL. */
     void (*close)(void *ctx, const char *why);
-    /* Nothing of the client waits to be read, and it is not in the middle of a packet. */
+    /* Nothing of the client waits to be read, except a packet that has stopped arriving.
+     */
     bool (*is_silent)(void *ctx);
     void (*log_refusal)(void *ctx, const char *why);
     /* Packets that wait take so many bytes now. */
@@ -56,6 +57,8 @@ struct mqtt_client *mqtt_client_new(struct node *n, const struct mqtt_client_opt
 bool mqtt_client_is_reading(const struct mqtt_client *c);
 /* False once it ignores them. */
 bool mqtt_client_is_open(const struct mqtt_client *c);
+/* Bytes have arrived. Part of a packet counts for the keep-alive too. */
+void mqtt_client_on_input(struct mqtt_client *c);
 /* A whole packet, if it is reading. */
 void mqtt_client_take(struct mqtt_client *c, const struct mqtt_frame *frame,
                       const uint8_t *packet);

@@ -20,6 +20,7 @@ enum {
     CALLS_MAX = 64, /* all but one have responded, and wait for an unreachable broker */
     OUTPUT_BYTES = 64 * 1024, /* no further message is added */
     PACKETS_AT_ONCE = 4096,
+    PACKET_GAP_MS = 1000, /* without input for so long, half a packet is silence */
 };
 
 static const struct mqtt_error login_expired = {MQTT_MAXIMUM_CONNECT_TIME,
@@ -32,9 +33,11 @@ struct mqtt_state {
     struct call *connect; /* until it is answered */
     struct call *queued;  /* with messages, while it waits for a quota */
     size_t queued_bytes;
-    size_t held_bytes; /* a part of calls_cost */
-    int64_t ping_ms;   /* when an unasked PINGRESP was last sent */
-    int64_t resume_ms; /* of deliveries, by the quota; 0: no debt is known */
+    size_t held_bytes;    /* a part of calls_cost */
+    size_t untaken_bytes; /* of the input, after the last mqtt_take */
+    int64_t input_ms;     /* when the input last grew */
+    int64_t ping_ms;      /* when an unasked PINGRESP was last sent */
+    int64_t resume_ms;    /* of deliveries, by the quota; 0: no debt is known */
     uint16_t keep_alive_s;
     bool wants_room;
 };
@@ -162,9 +165,12 @@ static void mqtt_host_close(void *ctx, const char *why)
 static bool mqtt_host_is_silent(void *ctx)
 {
     const struct connection *c = ctx;
+    const bool has_stopped_in_packet =
+        c->frame_ms > 0 && c->queue == NULL &&
+        c->set->now.mono_ms - mqtt_state_of(c)->input_ms >= PACKET_GAP_MS;
     struct pollfd input = {.fd = c->fd, .events = POLLIN};
 
-    return !c->is_paused && c->in_end == c->in_begin &&
+    return !c->is_paused && (c->in_end == c->in_begin || has_stopped_in_packet) &&
            (c->out.secure == NULL || !c->out.secure->more) && poll(&input, 1, 0) == 0;
 }
 
@@ -395,19 +401,23 @@ static size_t mqtt_take_packet(struct connection *c, struct bytes in, size_t *wh
 /* All whole packets at once, so that their messages share a call. */
 static size_t mqtt_take(struct connection *c, struct input in, size_t *whole)
 {
+    struct mqtt_state *state = mqtt_state_of(c);
     struct mqtt_client *client;
     size_t taken = 0, bytes, unused;
 
-    if (c->protocol_state == NULL) {
-        struct mqtt_state *state = c->protocol_state = must_zalloc(sizeof *state);
-
+    if (state == NULL) {
+        state = c->protocol_state = must_zalloc(sizeof *state);
         state->peer.version = MQTT_3_1_1;
         c->state = CONNECTION_GREETING;
     }
-    client = mqtt_state_of(c)->client;
+    client = state->client;
     if (client == NULL)
         return mqtt_take_packet(c, (struct bytes){in.data, in.len}, whole);
     node_clock(c->set->o.node, c->set->now);
+    if (in.len > state->untaken_bytes) {
+        state->input_ms = c->set->now.mono_ms;
+        mqtt_client_on_input(client);
+    }
     for (size_t i = 0; i < PACKETS_AT_ONCE && taken < in.len &&
                        mqtt_client_is_open(client) && mqtt_client_is_reading(client);
          i++) {
@@ -417,6 +427,7 @@ static size_t mqtt_take(struct connection *c, struct input in, size_t *whole)
         taken += bytes;
     }
     taken = mqtt_client_is_open(client) ? taken : in.len;
+    state->untaken_bytes = in.len - taken;
     mqtt_client_flush(client);
     return taken;
 }
@@ -519,6 +530,7 @@ const struct protocol mqtt_protocol = {
     .calls_max = CALLS_MAX,
     .is_bound_to_shard = true,
     .is_one_way = true,
+    .allows_slow_input = true,
     .start = mqtt_start,
     .demand = mqtt_demand,
     .is_busy = mqtt_is_busy,

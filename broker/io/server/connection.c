@@ -583,6 +583,14 @@ void connection_answer(struct request *r)
     connection_free_when_done(c);
 }
 
+bool connection_request_is_late(const struct connection *c, int64_t now_ms)
+{
+    return c->frame_ms > 0 && !c->is_paused &&
+           now_ms - c->frame_ms >=
+               CONNECTION_FRAME_MS +
+                   (int64_t)(c->in_whole / CONNECTION_FRAME_BYTES_PER_MS);
+}
+
 const char *connection_overdue(const struct connection *c, int64_t now_ms,
                                int64_t idle_ms)
 {
@@ -594,9 +602,8 @@ const char *connection_overdue(const struct connection *c, int64_t now_ms,
     if (c->state < CONNECTION_OPEN && c->queued_ms == 0 &&
         now_ms - c->opened_ms >= CONNECTION_GREETING_MS)
         return "the client did not finish the handshake in time";
-    if (c->frame_ms > 0 && !c->is_paused &&
-        now_ms - c->frame_ms >=
-            CONNECTION_FRAME_MS + (int64_t)(c->in_whole / CONNECTION_FRAME_BYTES_PER_MS))
+    if (connection_request_is_late(c, now_ms) &&
+        !(c->state == CONNECTION_OPEN && c->protocol->allows_slow_input))
         return "the client did not finish a request in time";
     if (c->protocol_state != NULL)
         idle_ms = c->protocol->idle_ms(c, idle_ms);

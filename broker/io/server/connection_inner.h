@@ -34,6 +34,8 @@ void connection_drop(struct connection *c);
 /* Whether output has waited here since `since_ms` or longer, and the socket is still
  * full. One with room has been read, for example while the broker was paused. */
 bool connection_is_blocked_since(const struct connection *c, int64_t since_ms);
+/* The unfinished message in front has taken longer than its size allows. */
+bool connection_request_is_late(const struct connection *c, int64_t now_ms);
 /* What is gone is freed once nothing of it is at the node any more. */
 void connection_free_when_done(struct connection *c);
 void connection_linger_on(struct connection *c);

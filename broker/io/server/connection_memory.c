@@ -282,7 +282,7 @@ static int stalled_client_compare(const void *left, const void *right)
     return (a->since_ms > b->since_ms) - (a->since_ms < b->since_ms);
 }
 
-/* Has 0 bytes unless it has made no progress since `before_ms`. */
+/* Has 0 bytes unless it has made no progress since `before_ms`, or was late by then. */
 static struct stalled_client connection_stall(struct connection *c, int64_t before_ms)
 {
     const int64_t unread_ms =
@@ -293,7 +293,8 @@ static struct stalled_client connection_stall(struct connection *c, int64_t befo
         return (struct stalled_client){c, MEMORY_OUTPUT,
                                        c->stall_ms > 0 ? c->stall_ms : unread_ms,
                                        output_memory(&c->out) + c->socket_unsent};
-    if (c->frame_ms > 0 && !c->is_paused && !c->readable && c->input_ms <= before_ms)
+    if ((c->frame_ms > 0 && !c->is_paused && !c->readable && c->input_ms <= before_ms) ||
+        connection_request_is_late(c, before_ms))
         return (struct stalled_client){
             c, MEMORY_INPUT, c->input_ms,
             amount_minus(c->input_reserved + c->unqueued.bytes, CONNECTION_PEEK_BYTES)};

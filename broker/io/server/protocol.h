@@ -74,6 +74,10 @@ struct protocol {
     /* Its clients may send, and close without waiting for any answer. */
     bool is_one_way;
 
+    /* Its keep-alive finds dead peers, so a message may take any time to arrive, unless
+     * others wait for its memory. */
+    bool allows_slow_input;
+
     /* A connection has state in its shard's node between calls, and never moves
      * (moves.h). */
     bool is_bound_to_shard;
