@@ -281,6 +281,17 @@ void mqtt_client_on_room(struct mqtt_client *c)
 
 /* ---- ending ---- */
 
+static const char *mqtt_error_log_message(struct mqtt_error e)
+{
+    return e.reason && e.reason != MQTT_SHUTTING_DOWN ? e.message : NULL;
+}
+
+const char *mqtt_client_pending_refusal(const struct mqtt_client *c)
+{
+    return c->state == CLIENT_ENDING && !c->is_closed ? mqtt_error_log_message(c->error)
+                                                      : NULL;
+}
+
 static void mqtt_client_close_socket(struct mqtt_client *c, struct mqtt_error e)
 {
     if (c->is_closed)
@@ -297,7 +308,7 @@ static void mqtt_client_close_socket(struct mqtt_client *c, struct mqtt_error e)
         mqtt_client_output(c);
     mqtt_client_send(c);
     c->is_closed = true;
-    c->host->close(c->ctx, e.reason && e.reason != MQTT_SHUTTING_DOWN ? e.message : NULL);
+    c->host->close(c->ctx, mqtt_error_log_message(e));
 }
 
 void mqtt_client_fail(struct mqtt_client *c, struct mqtt_error e)

@@ -72,6 +72,8 @@ void mqtt_client_count_refusal(const struct mqtt_client *c, struct mqtt_error e)
 void mqtt_client_start_call(struct mqtt_client *c, bool may_create_topics);
 void mqtt_client_drop_call(struct mqtt_client *c);
 void mqtt_client_on_room(struct mqtt_client *c);
+/* The reason for `close`, while that waits for earlier packets to be handled; or NULL. */
+const char *mqtt_client_pending_refusal(const struct mqtt_client *c);
 /* The socket is gone. Calls may still be made. */
 void mqtt_client_on_closed(struct mqtt_client *c, bool may_publish_will);
 /* After that, and after `connected` and the end of all calls: the host is gone. */

@@ -317,11 +317,11 @@ static void mqtt_take_connect(struct connection *c, const struct mqtt_frame *fra
     state->peer = (struct mqtt_peer){connect.version, connect.wants_reasons,
                                      connect.packet_bytes_max};
     state->keep_alive_s = connect.keep_alive_s;
+    mqtt_set_client_id(c, connect.client_id);
     if (e.reason) {
         mqtt_fail(c, e);
         return;
     }
-    mqtt_set_client_id(c, connect.client_id);
     if ((refusal = connection_admission_refusal(c)) != NULL) {
         mqtt_fail(c, (struct mqtt_error){MQTT_UNAVAILABLE, refusal});
         return;
@@ -504,9 +504,12 @@ static void mqtt_closed(struct connection *c)
 {
     const struct mqtt_state *state = mqtt_state_of(c);
     const bool was_running = c->running;
+    const char *refusal;
 
     if (state->client == NULL)
         return;
+    if ((refusal = mqtt_client_pending_refusal(state->client)) != NULL)
+        connection_log_close(c, refusal);
     c->running = true; /* a call may end inside, and must not free the connection */
     node_clock(c->set->o.node, c->set->now);
     mqtt_client_on_closed(state->client, !credentials_have_expired(c) && !c->is_revoked);

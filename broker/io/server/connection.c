@@ -311,7 +311,7 @@ void connection_drop(struct connection *c)
 static const char idle_reason[] =
     "no traffic for connections.max.idle.ms, or an MQTT keep-alive";
 
-static void tell(const struct connection *c, const char *why)
+void connection_log_close(const struct connection *c, const char *why)
 {
     if (why == NULL) {
         SAY(DEBUG, "connection.closed", NULL, TEXT("peer", c->host),
@@ -335,7 +335,7 @@ void connection_abort(struct connection *c, const char *why)
 {
     if (c->state == CONNECTION_GONE)
         return;
-    tell(c, why);
+    connection_log_close(c, why);
     connection_drop(c);
 }
 
@@ -344,7 +344,7 @@ void connection_finish(struct connection *c, const char *why)
     if (!connection_reads(c))
         return;
     if (why != NULL)
-        tell(c, why);
+        connection_log_close(c, why);
     c->state = CONNECTION_CLOSING;
     c->closing_ms = c->set->now.mono_ms + CONNECTION_CLOSING_MS;
     event_del(&c->read);

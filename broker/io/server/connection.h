@@ -280,6 +280,8 @@ void connection_touch(struct connection *c);
 void connection_finish(struct connection *c, const char *why);
 /* The same, and what is under way stays without an answer. */
 void connection_hang_up(struct connection *c, const char *why);
+/* Logs and counts `why`, as these functions do. For a refusal whose peer closed first. */
+void connection_log_close(const struct connection *c, const char *why);
 /* Close now. */
 void connection_abort(struct connection *c, const char *why);
 
