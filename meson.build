@@ -83,6 +83,9 @@ if llhttp_is_built_here
     include_directories: llhttp_headers,
   )
 endif
+# Debian has no pkg-config file for it, and no static library. A cross build for deploy/archive needs
+# only the header.
+wslay = cc.find_library('wslay', has_headers: 'wslay/wslay.h', required: not meson.is_cross_build())
 uring = dependency('liburing')
 check = dependency('check', required: get_option('tests'))
 

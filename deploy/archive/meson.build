@@ -16,6 +16,26 @@ if not complete or not static_llhttp.found()
   subdir_done()
 endif
 
+# Debian has no static library of wslay.
+static_wslay = cc.find_library('wslay', static: true, required: false)
+has_static_wslay = static_wslay.found()
+if not has_static_wslay
+  wslay_source = custom_target(
+    'wslay_source',
+    output: ['wslay_frame.c', 'wslay_frame.h', 'wslay_net.c', 'wslay_net.h'],
+    command: [files('wslay_source.py'), '@OUTDIR@'],
+  )
+  static_wslay = declare_dependency(
+    link_with: static_library(
+      'wslay',
+      wslay_source,
+      c_args: ['-DHAVE_ARPA_INET_H', '-w'] + (host_machine.endian() == 'big' ? ['-DWORDS_BIGENDIAN'] : []),
+      build_by_default: false,
+    ),
+  )
+endif
+static_libraries += static_wslay
+
 # Each program becomes one object that shows nothing but its `main`, so that both fit in one file
 # whatever their functions are called.
 ours = [
@@ -45,5 +65,6 @@ executable(
   # also hide undefined symbols.
   link_args: ['-static', '-Wl,--no-fatal-warnings'],
   dependencies: [static_libraries, threads],
-  build_by_default: check.found(), # for tests/system/deploy/test_image.py
+  # For tests/system/deploy/test_image.py. A default build downloads no source; tests/run names it.
+  build_by_default: check.found() and has_static_wslay,
 )

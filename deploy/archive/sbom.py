@@ -16,7 +16,7 @@ PARTS = {"libssl-dev": "Apache-2.0", "libevent-dev": "BSD-3-Clause",
          "libprotobuf-c-dev": "BSD-2-Clause", "liblz4-dev": "BSD-2-Clause",
          "zlib1g-dev": "Zlib", "libzstd-dev": "BSD-3-Clause", "liburing-dev": "MIT",
          "libjansson-dev": "MIT", "libllhttp-dev": "MIT", "libpcre2-dev": "BSD-3-Clause",
-         "libxxhash-dev": "BSD-2-Clause", "libc6-dev": "LGPL-2.1-or-later"}
+         "libwslay-dev": "MIT", "libxxhash-dev": "BSD-2-Clause", "libc6-dev": "LGPL-2.1-or-later"}
 LLHTTP_SOURCE = "node-llhttp"
 # The console's libraries, by their names in npm.
 CONSOLE_PARTS = {"htm": "Apache-2.0", "preact": "MIT", "uplot": "MIT"}

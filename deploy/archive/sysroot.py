@@ -16,7 +16,7 @@ def output(*command: str | pathlib.Path) -> str:
     return subprocess.run(command, check=True, text=True, stdout=subprocess.PIPE).stdout
 
 
-def sources() -> str:
+def sources(kind: str) -> str:
     """This machine's mirrors, with their updates and security updates."""
     host = platform.freedesktop_os_release().get("VERSION_CODENAME")
     targets = output("apt-get", "indextargets", "--no-release-info", "--format",
@@ -25,22 +25,38 @@ def sources() -> str:
     mirrors = {"-security": "http://deb.debian.org/debian-security/", **dict(reversed(found))}
     if "" not in mirrors:
         raise SystemExit("deploy/archive/build: apt has no Debian mirror")
-    return "".join(f"deb [signed-by={KEYRING}] {uri} {CODENAME}{suffix} main\n"
+    return "".join(f"{kind} [signed-by={KEYRING}] {uri} {CODENAME}{suffix} main\n"
                    for suffix, uri in mirrors.items())
 
 
-def update(folder: pathlib.Path, arch: str, packages: list[str]) -> bool:
-    """Puts the newest versions into folder/root. True if that has changed anything."""
+def private_apt(folder: pathlib.Path, arch: str, source_list: str) -> list[str]:
+    """The command of an apt-get that has its state in `folder`, with up-to-date lists."""
     for part in ("lists/partial", "cache/archives/partial"):
         (folder / part).mkdir(parents=True, exist_ok=True)
     (folder / "status").touch()
-    (folder / "sources.list").write_text(sources())
+    (folder / "sources.list").write_text(source_list)
     options = {"APT::Architecture": arch, "APT::Architectures": arch, "APT::Sandbox::User": "root",
                "APT::Default-Release": "", "Dir::Etc::SourceList": folder / "sources.list",
                "Dir::Etc::SourceParts": "-", "Dir::State::Lists": folder / "lists",
                "Dir::State::status": folder / "status", "Dir::Cache": folder / "cache"}
     apt = ["apt-get", "-qq", *(f"-o{name}={value}" for name, value in options.items())]
     output(*apt, "--error-on=any", "update")
+    return apt
+
+
+def unpack_source(folder: pathlib.Path, package: str) -> pathlib.Path:
+    """The tree of a source package, with Debian's patches."""
+    apt = private_apt(folder, output("dpkg", "--print-architecture").strip(), sources("deb-src"))
+    subprocess.run([*apt, "--download-only", "source", package], check=True, cwd=folder,
+                   stdout=subprocess.DEVNULL)
+    # apt has checked the files against the mirror's signed index.
+    output("dpkg-source", "--no-check", "-x", next(folder.glob("*.dsc")), folder / "source")
+    return folder / "source"
+
+
+def update(folder: pathlib.Path, arch: str, packages: list[str]) -> bool:
+    """Puts the newest versions into folder/root. True if that has changed anything."""
+    apt = private_apt(folder, arch, sources("deb"))
     wanted, complete = output(*apt, "--print-uris", "download", *packages), folder / "complete"
     if complete.exists() and complete.read_text() == wanted:
         return False
