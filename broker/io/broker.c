@@ -492,6 +492,8 @@ static bool open_mqtt_port(struct broker *b)
     if (address[0] == '\0')
         return true;
     CHECK(!endpoint_parse(address, &door.at)); /* preflight.h */
+    door.machine = b->machine;
+    door.advertised = &b->advertised;
     if (!doors_add(&b->doors, &door, why))
         return true;
     SAY(ERROR, "broker.start", why, TEXT("setting", "mqtt.listen"));

@@ -19,6 +19,7 @@ broker_io_lib = static_library(
   'gateway/http_login.c',
   'gateway/http_response.c',
   'gateway/mqtt_connection.c',
+  'gateway/mqtt_upgrade.c',
   'http/http.c',
   'http/http_syntax.c',
   'http/metrics_page.c',
@@ -37,6 +38,7 @@ broker_io_lib = static_library(
   'net/registry_client.c',
   'net/resolver.c',
   'net/secure.c',
+  'net/websocket.c',
   'operators.c',
   'options.c',
   'peer/address_cache.c',
@@ -85,12 +87,12 @@ broker_io_lib = static_library(
   'sys/small_file.c',
   console_files,
   include_directories: root,
-  dependencies: [auth_broker_dep, report_dep, proto_dep, principal_dep, event, event_extra, event_openssl, llhttp, threads, crypto],
+  dependencies: [auth_broker_dep, report_dep, proto_dep, principal_dep, event, event_extra, event_openssl, llhttp, wslay, threads, crypto],
 )
 broker_io_dep = declare_dependency(
   link_with: [broker_io_lib, disk_lib],
   include_directories: root,
-  dependencies: [broker_core_dep, auth_broker_dep, report_dep, proto_dep, principal_dep, event, event_extra, event_openssl, llhttp, threads, crypto],
+  dependencies: [broker_core_dep, auth_broker_dep, report_dep, proto_dep, principal_dep, event, event_extra, event_openssl, llhttp, wslay, threads, crypto],
 )
 
 leatd = executable(

@@ -143,8 +143,12 @@ bool preflight_check_settings(const struct config *config)
         return preflight_refuse(CONFIG_MQTT_RULES, why);
     if (!mqtt_acl_check(config_text(config, CONFIG_MQTT_ACL), why))
         return preflight_refuse(CONFIG_MQTT_ACL, why);
-    if (!http_origins_check(config_text(config, CONFIG_HTTP_ORIGINS), why))
+    if (!http_origins_check("http.cors.origins", config_text(config, CONFIG_HTTP_ORIGINS),
+                            why))
         return preflight_refuse(CONFIG_HTTP_ORIGINS, why);
+    if (!http_origins_check("mqtt.websocket.origins",
+                            config_text(config, CONFIG_MQTT_ORIGINS), why))
+        return preflight_refuse(CONFIG_MQTT_ORIGINS, why);
     advertised = addresses.listeners;
     if (listeners_advertise(&advertised, config_text(config, CONFIG_ADVERTISE),
                             "localhost", why))

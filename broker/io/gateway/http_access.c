@@ -41,10 +41,8 @@ static struct bytes access_authority(struct bytes origin)
                : (struct bytes){0};
 }
 
-enum http_origin http_origin_of(const struct config *config, const struct http_head *head)
+enum http_origin http_origin_of(const char *list, const struct http_head *head)
 {
-    const char *list = config_text(config, CONFIG_HTTP_ORIGINS);
-
     if (head->origin.data == NULL)
         return ORIGIN_SAME;
     if (access_list_has(list, head->origin) && !bytes_equal(head->origin, bytes_of("*")))
@@ -54,7 +52,7 @@ enum http_origin http_origin_of(const struct config *config, const struct http_h
     return access_list_has(list, bytes_of("*")) ? ORIGIN_ANY : ORIGIN_FOREIGN;
 }
 
-bool http_origins_check(const char *list, char why[static 160])
+bool http_origins_check(const char *setting, const char *list, char why[static 160])
 {
     for (struct bytes item; (item = access_next_item(&list)).len > 0;) {
         const struct bytes authority = access_authority(item);
@@ -64,19 +62,17 @@ bool http_origins_check(const char *list, char why[static 160])
              memchr(authority.data, '*', authority.len) == NULL))
             continue;
         snprintf(why, 160,
-                 "http.cors.origins: '%.*s' is neither * nor an origin such as "
+                 "%s: '%.*s' is neither * nor an origin such as "
                  "https://app.example.com, without a path",
-                 (int)(item.len < 50 ? item.len : 50), (const char *)item.data);
+                 setting, (int)(item.len < 50 ? item.len : 50), (const char *)item.data);
         return false;
     }
     return true;
 }
 
-/* A web page can make a name of its own resolve to this machine, and would then be of the
- * same origin as the API. It cannot do that with an address or one of our names. */
-static bool access_host_is_ours(const struct http_api *api, struct bytes host)
+bool http_host_is_ours(const struct door *listener, struct bytes host)
 {
-    const char *list = config_text(api->door.config, CONFIG_HTTP_HOSTS);
+    const char *list = config_text(listener->config, CONFIG_HTTP_HOSTS);
     const uint8_t *colon;
     struct origin address;
     char text[64];
@@ -86,12 +82,12 @@ static bool access_host_is_ours(const struct http_api *api, struct bytes host)
     colon = memchr(host.data, ':', host.len);
     host.len = colon != NULL ? (size_t)(colon - host.data) : host.len;
     snprintf(text, sizeof text, "%.*s", (int)host.len, (const char *)host.data);
-    for (size_t i = 0; i < api->advertised->count; i++)
-        if (access_equal_folded(host, bytes_of(api->advertised->list[i].at.host)))
+    for (size_t i = 0; i < listener->advertised->count; i++)
+        if (access_equal_folded(host, bytes_of(listener->advertised->list[i].at.host)))
             return true;
     return origin_parse(text, &address) ||
            access_equal_folded(host, bytes_of("localhost")) ||
-           access_equal_folded(host, bytes_of(api->machine)) ||
+           access_equal_folded(host, bytes_of(listener->machine)) ||
            access_list_has(list, host) || access_list_has(list, bytes_of("*"));
 }
 
@@ -120,7 +116,8 @@ static const struct rest_error *access_check_transport(const struct http_api *ap
                                                        const struct http_client *client,
                                                        const struct http_head *head)
 {
-    if (http_origin_of(api->door.config, head) == ORIGIN_FOREIGN)
+    if (http_origin_of(config_text(api->door.config, CONFIG_HTTP_ORIGINS), head) ==
+        ORIGIN_FOREIGN)
         return &foreign_origin;
     if (api->needs_tls && !client->is_encrypted && !client->is_loopback)
         return &tls_required;
@@ -136,7 +133,7 @@ static const struct rest_error *access_check_anonymous(const struct http_api *ap
         return &login_required;
     if (!client->is_loopback && !config_number(api->door.config, CONFIG_HTTP_ANONYMOUS))
         return &only_loopback;
-    return access_host_is_ours(api, head->host) ? NULL : &foreign_host;
+    return http_host_is_ours(&api->door, head->host) ? NULL : &foreign_host;
 }
 
 static bool access_is_token(struct bytes authorization)
@@ -156,7 +153,8 @@ enum http_access http_access_decide(const struct http_api *api,
     if (*refusal != NULL)
         return HTTP_REFUSED;
     /* A browser adds a stored password or certificate to the requests of any page. */
-    if (http_origin_of(api->door.config, head) == ORIGIN_ANY &&
+    if (http_origin_of(config_text(api->door.config, CONFIG_HTTP_ORIGINS), head) ==
+            ORIGIN_ANY &&
         (has_credentials ? !access_is_token(head->authorization)
                          : client->has_certificate))
         *refusal = &foreign_origin;

@@ -22,13 +22,16 @@ enum http_access http_access_decide(const struct http_api *api,
                                     const struct rest_error **refusal);
 
 enum http_origin {
-    ORIGIN_SAME,   /* or none was sent */
-    ORIGIN_LISTED, /* in http.cors.origins */
-    ORIGIN_ANY,    /* by its "*", which does not cover a browser's stored credentials */
+    ORIGIN_SAME, /* or none was sent */
+    ORIGIN_LISTED,
+    ORIGIN_ANY, /* by "*", which does not cover a browser's stored credentials */
     ORIGIN_FOREIGN,
 };
 
-enum http_origin http_origin_of(const struct config *config,
-                                const struct http_head *head);
-/* The setting http.cors.origins; false with a sentence. */
-bool http_origins_check(const char *list, char why[static 160]);
+/* `list`: the value of http.cors.origins or mqtt.websocket.origins. */
+enum http_origin http_origin_of(const char *list, const struct http_head *head);
+/* Checks one of those settings; false with a sentence. */
+bool http_origins_check(const char *setting, const char *list, char why[static 160]);
+/* A web page can make a name of its own resolve to this machine, and would then be of the
+ * same origin as the listener. It cannot do that with an address or one of our names. */
+bool http_host_is_ours(const struct door *listener, struct bytes host);

@@ -16,8 +16,6 @@ struct http_api {
     /* The pages need neither, so the handshake does not insist; requests to the API do.
      */
     bool needs_tls, needs_certificate;
-    const char *machine;
-    const struct listeners *advertised;
     struct decoder *decoder; /* set after http_api_init; NULL: jobs run on the shards */
 };
 

@@ -428,9 +428,9 @@ void http_api_init(struct http_api *api, const struct config *config,
         .door = door,
         .pages = pages,
         .needs_tls = pages->encrypted_only || door.tls == ENCRYPTION_REQUIRED,
-        .needs_certificate = door.client_auth == TLS_CLIENT_AUTH_REQUIRED,
-        .machine = machine,
-        .advertised = advertised};
+        .needs_certificate = door.client_auth == TLS_CLIENT_AUTH_REQUIRED};
+    api->door.machine = machine;
+    api->door.advertised = advertised;
     api->door.tls = can_encrypt ? ENCRYPTION_OPTIONAL : ENCRYPTION_OFF;
     if (api->needs_certificate)
         api->door.client_auth = TLS_CLIENT_AUTH_REQUESTED;

@@ -19,7 +19,8 @@ struct response_head {
 struct http_reply http_reply_of(const struct connection *c, const struct http_head *head)
 {
     const struct http_state *state = c->protocol_state;
-    const enum http_origin origin = http_origin_of(c->set->o.config, head);
+    const enum http_origin origin =
+        http_origin_of(config_text(c->set->o.config, CONFIG_HTTP_ORIGINS), head);
     const bool is_listed =
         origin == ORIGIN_LISTED && head->origin.len <= ORIGIN_BYTES_MAX;
 

@@ -6,11 +6,15 @@
 #include "broker/core/node/node.h"
 #include "broker/core/shard/metrics.h"
 #include "broker/io/gateway/credentials.h"
+#include "broker/io/gateway/mqtt_upgrade.h"
+#include "broker/io/http/http_syntax.h"
+#include "broker/io/net/websocket.h"
 #include "broker/io/server/connection_memory.h"
 #include "broker/io/server/quota_demand.h"
 #include "broker/io/server/recognise.h"
 #include "broker/io/sys/log_sink.h"
 #include "proto/base/memory.h"
+#include "proto/tls/begins.h"
 
 #include <poll.h>
 #include <stdlib.h>
@@ -33,11 +37,12 @@ struct mqtt_state {
     struct call *connect; /* until it is answered */
     struct call *queued;  /* with messages, while it waits for a quota */
     size_t queued_bytes;
-    size_t held_bytes;    /* a part of calls_cost */
-    size_t untaken_bytes; /* of the input, after the last mqtt_take */
-    int64_t input_ms;     /* when the input last grew */
-    int64_t ping_ms;      /* when an unasked PINGRESP was last sent */
-    int64_t resume_ms;    /* of deliveries, by the quota; 0: no debt is known */
+    size_t held_bytes;      /* a part of calls_cost */
+    size_t upgrade_scanned; /* for http_head_length */
+    size_t untaken_bytes;   /* of the input, after the last mqtt_take */
+    int64_t input_ms;       /* when the input last grew */
+    int64_t ping_ms;        /* when an unasked PINGRESP was last sent */
+    int64_t resume_ms;      /* of deliveries, by the quota; 0: no debt is known */
     uint16_t keep_alive_s;
     bool wants_room;
 };
@@ -67,6 +72,8 @@ static void mqtt_host_send(void *ctx, struct bytes packet)
 
     if (!mqtt_may_send(c))
         return;
+    if (c->websocket != NULL)
+        websocket_write_header(c->websocket, packet.len, &c->out);
     output_bytes(&c->out, packet.data, packet.len);
     connection_touch(c);
 }
@@ -78,6 +85,8 @@ static void mqtt_host_send_publish(void *ctx, const struct mqtt_publish_parts *p
 
     if (!mqtt_may_send(c))
         return;
+    if (c->websocket != NULL)
+        websocket_write_header(c->websocket, p->bytes, &c->out);
     copy = p->bytes < OUTPUT_COPY_BELOW ? output_reserve(&c->out, p->bytes) : NULL;
     for (const struct slice *part = p->parts; part < p->parts + p->count; part++) {
         if (copy != NULL) {
@@ -102,6 +111,7 @@ static bool mqtt_host_has_room(void *ctx)
     struct connection *c = ctx;
     struct mqtt_state *state = mqtt_state_of(c);
     bool has_room = c->state == CONNECTION_OPEN && !c->mute &&
+                    (c->websocket == NULL || !websocket_has_ended(c->websocket)) &&
                     c->out.bytes < OUTPUT_BYTES && connection_admits_output(c);
 
     if (has_room && c->set->has_quotas && state->resume_ms == 0)
@@ -398,6 +408,42 @@ static size_t mqtt_take_packet(struct connection *c, struct bytes in, size_t *wh
     return frame.bytes;
 }
 
+static size_t mqtt_take_upgrade(struct connection *c, struct bytes in)
+{
+    const size_t len = http_head_length(in, &mqtt_state_of(c)->upgrade_scanned);
+    struct writer *response = &c->set->scratch;
+    char refusal[MQTT_UPGRADE_REFUSAL_BYTES];
+    bool is_accepted;
+
+    if (len == 0 && in.len <= MQTT_UPGRADE_BYTES_MAX)
+        return 0;
+    response->len = 0;
+    is_accepted = mqtt_upgrade_respond(c->door, c->has_certificate,
+                                       (struct bytes){in.data, len > 0 ? len : in.len},
+                                       response, refusal);
+    if (response->failed) {
+        connection_hang_up(c, "no memory for the response");
+        return 0;
+    }
+    output_bytes(&c->out, response->data, response->len);
+    if (is_accepted)
+        connection_start_websocket(c, len);
+    else
+        connection_finish(c, refusal);
+    return len;
+}
+
+/* CONNECT, or the HTTP request before it. No CONNECT begins like one of those. */
+static size_t mqtt_take_greeting(struct connection *c, struct bytes in, size_t *whole)
+{
+    const enum begins begins = c->websocket == NULL ? tls_begins(in) : BEGINS_PLAIN;
+
+    if (begins == BEGINS_TOO_SHORT)
+        return 0;
+    return begins == BEGINS_HTTP ? mqtt_take_upgrade(c, in)
+                                 : mqtt_take_packet(c, in, whole);
+}
+
 /* All whole packets at once, so that their messages share a call. */
 static size_t mqtt_take(struct connection *c, struct input in, size_t *whole)
 {
@@ -412,7 +458,7 @@ static size_t mqtt_take(struct connection *c, struct input in, size_t *whole)
     }
     client = state->client;
     if (client == NULL)
-        return mqtt_take_packet(c, (struct bytes){in.data, in.len}, whole);
+        return mqtt_take_greeting(c, (struct bytes){in.data, in.len}, whole);
     node_clock(c->set->o.node, c->set->now);
     if (in.len > state->untaken_bytes) {
         state->input_ms = c->set->now.mono_ms;

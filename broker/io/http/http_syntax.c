@@ -83,7 +83,7 @@ struct bytes http_peek_path(struct bytes in)
 struct head_parser {
     llhttp_t parser;
     struct http_head *head;
-    struct bytes target, transfer_encoding;
+    struct bytes target, transfer_encoding, upgrade, websocket_protocols;
     struct bytes value;   /* of the current header */
     struct bytes *wanted; /* where that belongs; NULL: nowhere */
     bool has_target;
@@ -120,28 +120,34 @@ static int head_on_name(llhttp_t *parser, const char *at, size_t len)
     const struct {
         const char *name;
         struct bytes *value;
-    } wanted[] = {{"Host", &h->host},
-                  {"Content-Type", &h->content_type},
-                  {"Authorization", &h->authorization},
-                  {"Origin", &h->origin},
-                  {"Expect", &h->expect},
-                  {"Idempotency-Key", &h->idempotency_key},
-                  {"Last-Event-ID", &h->last_event_id},
-                  {"Content-Encoding", &h->content_encoding},
-                  {"Transfer-Encoding", &p->transfer_encoding},
-                  {"Accept-Encoding", &h->accept_encoding},
-                  {"Pragma", &h->pragma},
-                  {"X-Requested-With", &h->requested_with}};
+        bool may_repeat;
+    } wanted[] = {{"Host", &h->host, false},
+                  {"Content-Type", &h->content_type, false},
+                  {"Authorization", &h->authorization, false},
+                  {"Origin", &h->origin, false},
+                  {"Expect", &h->expect, false},
+                  {"Idempotency-Key", &h->idempotency_key, false},
+                  {"Last-Event-ID", &h->last_event_id, false},
+                  {"Content-Encoding", &h->content_encoding, false},
+                  {"Transfer-Encoding", &p->transfer_encoding, false},
+                  {"Accept-Encoding", &h->accept_encoding, true},
+                  {"Pragma", &h->pragma, true},
+                  {"X-Requested-With", &h->requested_with, true},
+                  {"User-Agent", &h->user_agent, true},
+                  {"Upgrade", &p->upgrade, true},
+                  {"Sec-WebSocket-Key", &h->websocket_key, true},
+                  {"Sec-WebSocket-Version", &h->websocket_version, true},
+                  {"Sec-WebSocket-Protocol", &p->websocket_protocols, true}};
 
     p->wanted = NULL;
     p->value = bytes_of("");
-    for (size_t i = 0; i < sizeof wanted / sizeof wanted[0]; i++)
-        if (strlen(wanted[i].name) == len && strncasecmp(wanted[i].name, at, len) == 0)
-            p->wanted = wanted[i].value;
-    if (p->wanted != NULL && p->wanted->data != NULL &&
-        p->wanted != &h->accept_encoding && p->wanted != &h->requested_with &&
-        p->wanted != &h->pragma)
-        p->problem = "a header that may be sent once is sent twice";
+    for (size_t i = 0; i < sizeof wanted / sizeof wanted[0]; i++) {
+        if (strlen(wanted[i].name) != len || strncasecmp(wanted[i].name, at, len) != 0)
+            continue;
+        p->wanted = wanted[i].value;
+        if (p->wanted->data != NULL && !wanted[i].may_repeat)
+            p->problem = "a header that may be sent once is sent twice";
+    }
     return 0;
 }
 
@@ -158,6 +164,22 @@ static int head_on_value(llhttp_t *parser, const char *at, size_t len)
     return 0;
 }
 
+/* `list` is separated by commas. `compare`: strncmp or strncasecmp. */
+static bool head_list_has(struct bytes list, const char *token,
+                          int (*compare)(const char *, const char *, size_t))
+{
+    while (list.len > 0) {
+        const struct bytes item = target_take_until(&list, ", \t");
+
+        if (item.len == strlen(token) &&
+            compare((const char *)item.data, token, item.len) == 0)
+            return true;
+        if (list.len > 0)
+            list = (struct bytes){list.data + 1, list.len - 1};
+    }
+    return false;
+}
+
 static int head_on_value_end(llhttp_t *parser)
 {
     struct head_parser *p = head_parser_of(parser);
@@ -167,6 +189,10 @@ static int head_on_value_end(llhttp_t *parser)
         value.len--;
     if (p->wanted != NULL)
         *p->wanted = value;
+    if (p->wanted == &p->upgrade)
+        p->head->wants_websocket |= head_list_has(value, "websocket", strncasecmp);
+    if (p->wanted == &p->websocket_protocols)
+        p->head->offers_mqtt |= head_list_has(value, "mqtt", strncmp);
     return 0;
 }
 
@@ -178,6 +204,7 @@ static int head_on_end(llhttp_t *parser)
     head->method = llhttp_method_name((llhttp_method_t)parser->method);
     head->is_chunked = parser->flags & F_CHUNKED;
     head->content_length = parser->flags & F_CONTENT_LENGTH ? parser->content_length : 0;
+    head->wants_websocket &= (parser->flags & F_CONNECTION_UPGRADE) != 0;
     head->is_old = parser->http_minor == 0;
     head->is_last = head->is_old || !llhttp_should_keep_alive(parser);
     return HPE_PAUSED;
@@ -326,6 +353,7 @@ static const char *http_reason_phrase(int status)
     case 409: return "Conflict";
     case 413: return "Payload Too Large";
     case 415: return "Unsupported Media Type";
+    case 426: return "Upgrade Required";
     case 429: return "Too Many Requests";
     case 431: return "Request Header Fields Too Large";
     case 500: return "Internal Server Error";

@@ -13,13 +13,16 @@ struct http_head {
     struct bytes path, query;
     struct bytes host, origin, authorization, expect;
     struct bytes content_type, content_encoding, idempotency_key, last_event_id;
-    struct bytes accept_encoding, requested_with, pragma;
+    struct bytes accept_encoding, requested_with, pragma, user_agent;
+    struct bytes websocket_key, websocket_version;
     uint64_t content_length;
     bool is_chunked;
     bool lacks_host; /* HTTP/1.1 requires the header, but some health checks omit it */
     bool wants_events;
-    bool is_old;  /* HTTP/1.0 */
-    bool is_last; /* of its connection */
+    bool wants_websocket; /* by Upgrade and Connection */
+    bool offers_mqtt;     /* in Sec-WebSocket-Protocol */
+    bool is_old;          /* HTTP/1.0 */
+    bool is_last;         /* of its connection */
 };
 
 /* The length of the head at the front of `in`; 0 if its end is not there yet. `*scanned`

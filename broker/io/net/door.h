@@ -23,6 +23,8 @@ struct door {
     /* For the listeners of HTTP and MQTT, which speak only this; else NULL. */
     const struct protocol *protocol;
     int64_t tls, client_auth, login, plain_without_tls; /* with it: for door_number */
+    const char *machine; /* with it: the broker's names, to check a Host header */
+    const struct listeners *advertised;
 };
 
 enum { DOORS_MAX = LISTENERS_MAX + 1 };

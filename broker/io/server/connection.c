@@ -6,6 +6,7 @@
 #include "broker/core/node/node.h"
 #include "broker/core/settings/config.h"
 #include "broker/core/shard/metrics.h"
+#include "broker/io/net/websocket.h"
 #include "broker/io/sys/log_sink.h"
 #include "broker/io/server/connection_memory.h"
 #include "broker/io/server/session.h"
@@ -281,10 +282,21 @@ void connection_free_when_done(struct connection *c)
     free(c);
 }
 
+/* A frame error is logged here, once the packets before it have given the client id. */
+static void connection_release_websocket(struct connection *c)
+{
+    if (websocket_error(c->websocket) != NULL)
+        connection_log_close(c, websocket_error(c->websocket));
+    websocket_free(c->websocket);
+    c->websocket = NULL;
+}
+
 void connection_drop(struct connection *c)
 {
     if (c->state == CONNECTION_GONE)
         return;
+    if (c->websocket != NULL)
+        connection_release_websocket(c);
     event_del(&c->read);
     event_del(&c->write);
     greetings_end(c->set, c->out.secure);
@@ -446,6 +458,25 @@ static bool has_room_again(const struct connection *c)
            !has_many_calls(c, 2) && !has_enough_in_line(c) && !is_held(c);
 }
 
+/* The close frame is the last output, so later responses are muted. */
+static void connection_close_websocket(struct connection *c)
+{
+    websocket_write_close(c->websocket, &c->out);
+    c->mute = true;
+    connection_touch(c);
+}
+
+/* The input has ended, and all of it is answered. */
+static void connection_close_after_input(struct connection *c)
+{
+    if (c->websocket == NULL || !websocket_has_ended(c->websocket)) {
+        connection_abort(c, NULL);
+        return;
+    }
+    c->eof = false; /* the socket is open, and a reset could discard the close frame */
+    connection_finish(c, NULL);
+}
+
 void connection_settle(struct connection *c)
 {
     bool idle;
@@ -455,14 +486,16 @@ void connection_settle(struct connection *c)
         return;
     connection_account(c);
     idle = (c->calls == 0 || c->mute) && c->out.bytes == 0;
-    if (c->state == CONNECTION_CLOSING && idle) {
+    if (c->state == CONNECTION_CLOSING && idle && c->websocket != NULL && !c->mute) {
+        connection_close_websocket(c);
+    } else if (c->state == CONNECTION_CLOSING && idle) {
         start_to_linger(c);
     } else if (connection_reads(c) && (connection_is_full(c) || c->input_wait != NULL)) {
         connection_pause(c);
     } else if (c->is_paused && connection_reads(c) && has_room_again(c)) {
         connection_resume(c);
     } else if (connection_reads(c) && c->eof && idle && c->queue == NULL) {
-        connection_abort(c, NULL);
+        connection_close_after_input(c);
     }
 }
 

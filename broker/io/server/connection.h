@@ -38,6 +38,7 @@ struct logins;
 struct metrics;
 struct session;
 struct sessions;
+struct websocket;
 
 enum {
     CONNECTION_HOST = 56,           /* "[2001:db8::1]:51312", the longest has 54 */
@@ -142,6 +143,7 @@ struct connection {
     void *protocol_state; /* the protocol's own, or NULL */
     struct event read, write;
     struct output out;
+    struct websocket *websocket; /* owned; NULL: no WebSocket, or the socket is closed */
 
     struct buf *in; /* received: in_begin .. in_end is not taken yet */
     size_t in_begin, in_end;
@@ -274,6 +276,9 @@ void connection_keep_stream(struct connection *c, struct call *call);
 void connection_dispatch(struct connection *c, struct call *call);
 /* Not to be asked after all. */
 void connection_forget(struct connection *c, struct call *call);
+/* From `take`, which returns `request_bytes`: what follows them is WebSocket frames. The
+ * protocol gets their payload from now on, and frames its own output (websocket.h). */
+void connection_start_websocket(struct connection *c, size_t request_bytes);
 /* Something was put into c->out. */
 void connection_touch(struct connection *c);
 /* Close once what is in the output was sent. `why` is for the log; NULL: no fault. */

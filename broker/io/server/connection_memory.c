@@ -2,6 +2,7 @@
 #include "broker/io/server/connection_memory.h"
 
 #include "broker/core/shard/metrics.h"
+#include "broker/io/net/websocket.h"
 #include "broker/io/server/client_close.h"
 #include "broker/io/server/connection_inner.h"
 #include "broker/io/server/socket_budget.h"
@@ -25,12 +26,17 @@ static bool connection_never_waits(const struct connection *c)
     return c->peer >= 0 || c->state < CONNECTION_OPEN;
 }
 
+static size_t connection_websocket_bytes(const struct connection *c)
+{
+    return c->websocket != NULL ? WEBSOCKET_MEMORY_BYTES : 0;
+}
+
 void connection_account(struct connection *c)
 {
     size_t input = c->calls_cost + c->input_reserved;
     size_t output = output_memory(&c->out) + c->output_reserved;
-    const size_t all =
-        input + output + (c->in != NULL && !c->reserves_whole ? c->in->capacity : 0);
+    const size_t all = input + output + connection_websocket_bytes(c) +
+                       (c->in != NULL && !c->reserves_whole ? c->in->capacity : 0);
 
     if (connection_never_waits(c) && c->output.kind != MEMORY_WORK)
         output = 0;
@@ -297,7 +303,8 @@ static struct stalled_client connection_stall(struct connection *c, int64_t befo
         connection_request_is_late(c, before_ms))
         return (struct stalled_client){
             c, MEMORY_INPUT, c->input_ms,
-            amount_minus(c->input_reserved + c->unqueued.bytes, CONNECTION_PEEK_BYTES)};
+            amount_minus(c->input_reserved + c->unqueued.bytes,
+                         CONNECTION_PEEK_BYTES + connection_websocket_bytes(c))};
     return (struct stalled_client){0};
 }
 

@@ -8,6 +8,7 @@
 #include "broker/io/server/connection_memory.h"
 
 #include "broker/core/shard/metrics.h"
+#include "broker/io/net/websocket.h"
 #include "proto/base/amount.h"
 #include "proto/base/check.h"
 
@@ -159,6 +160,31 @@ static enum status read_some(struct connection *c, size_t room, size_t *len)
     return st;
 }
 
+/* `len` bytes were received at in_end. Returns how many of them are for the protocol. */
+static size_t connection_decode_frames(struct connection *c, size_t len)
+{
+    const size_t payload = websocket_decode(c->websocket, c->in->data + c->in_end, len,
+                                            c->mute ? NULL : &c->out);
+
+    if (websocket_has_ended(c->websocket)) {
+        c->eof = true;
+        c->readable = false;
+        event_del(&c->read);
+    }
+    return payload;
+}
+
+void connection_start_websocket(struct connection *c, size_t request_bytes)
+{
+    size_t early_bytes;
+
+    CHECK(c->websocket == NULL && request_bytes <= have(c));
+    c->websocket = websocket_new();
+    early_bytes = have(c) - request_bytes;
+    c->in_end -= early_bytes;
+    c->in_end += connection_decode_frames(c, early_bytes);
+}
+
 static void receive(struct connection *c, size_t reserved)
 {
     enum status st;
@@ -179,11 +205,13 @@ static void receive(struct connection *c, size_t reserved)
     } else if (st) {
         connection_finish(c, tls_why(c->out.secure->tls));
     } else if (n > 0) {
-        c->in_end += n;
+        const size_t payload = c->websocket != NULL ? connection_decode_frames(c, n) : n;
+
+        c->in_end += payload;
         c->set->received += n;
         c->traffic_ms = c->set->now.mono_ms;
         metric_add(c->set->o.metrics, METRIC_BYTES_IN, n);
-        connection_note_progress(c, &c->input_ms, n);
+        connection_note_progress(c, &c->input_ms, payload);
         adapt(c, room, n);
     }
 }
