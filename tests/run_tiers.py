@@ -34,7 +34,8 @@ SLOW_UNIT = "test_compaction_sizes.c test_compaction_turns.c test_recovery.c"
 SLOW_SYSTEM = """test_syscalls.py test_secure_rolling.py test_absent_replica.py
     test_backup_consistency.py test_mqtt_memory.py test_mqtt_slow_readers.py test_image.py
     console/test_records.py console/test_explore.py console/test_screens.py test_budget.py
-    gateway/test_memory.py test_group_migration.py test_large_groups.py"""
+    gateway/test_memory.py test_group_migration.py test_large_groups.py
+    test_mqtt_slow_links.py"""
 SLOW_CLIENTS = """*.go *.js Member.java Access.java python_kafka.py test_access_stays.py
     clients/test_login.py test_schemas.py test_habits.py console_tools.py"""
 # The same under AddressSanitizer. `ci` runs some of them without it.

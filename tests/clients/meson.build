@@ -5,7 +5,7 @@ foreach line : run_command(python, files('programs.py'), check: true).stdout().s
   words = line.split()
   client_tests += [[words[1], [files(words[2]), words[0]], words[3]]]
 endforeach
-foreach name : ['test_conformance.py', 'test_habits.py', 'test_mqtt.py', 'test_like_mosquitto.py', 'test_login.py', 'test_access_stays.py', 'like_kafka/like_kafka.py', 'like_kafka/test_report.py', 'console_tools.py']
+foreach name : ['test_conformance.py', 'test_habits.py', 'test_mqtt.py', 'test_mqtt_websocket.py', 'test_like_mosquitto.py', 'test_login.py', 'test_access_stays.py', 'like_kafka/like_kafka.py', 'like_kafka/test_report.py', 'console_tools.py']
   client_tests += [[name, files(name), 'clients']]
 endforeach
 

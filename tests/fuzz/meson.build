@@ -25,6 +25,7 @@ fuzz_targets = {
   'token': [token_maker_dep],
   'typed': [leat_dep, proto_dep],
   'votes': [broker_core_dep, simdisk_dep],
+  'websocket': [broker_io_dep, storage_dep],
 }
 fuzz_extra = {
   'backup': files('../../tools/leat/backup/file_read.c', '../../tools/leat/backup/file_write.c'),
@@ -53,7 +54,7 @@ fuzz_extra = {
   ),
 }
 # Some take milliseconds: keys are exchanged, passwords checked, an input is read in six ways.
-fuzz_args = {'connection': ['-DMUTATIONS=200'], 'formats': ['-DMUTATIONS=300'], 'tls': ['-DMUTATIONS=100']}
+fuzz_args = {'connection': ['-DMUTATIONS=200'], 'formats': ['-DMUTATIONS=300'], 'tls': ['-DMUTATIONS=100'], 'websocket': ['-DMUTATIONS=500']}
 
 if get_option('fuzz') and cc.get_id() != 'clang'
   error('-Dfuzz=true needs clang')
