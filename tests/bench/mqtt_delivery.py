@@ -3,7 +3,7 @@
 """MQTT subscribers beside Mosquitto: mqtt_delivery.py [--rounds N] [--other LEATD]
 
 Each load of each round has a new broker, Leat's with one shard, and the brokers take turns. --other
-compares publishing alone with another build, such as one without sessions.
+compares delivery and publishing with another build.
 """
 import argparse
 import collections
@@ -44,10 +44,11 @@ def start_leat(settings: list[str], leatd: str | None, directory: pathlib.Path,
 
 
 @contextlib.contextmanager
-def clients(port: int, publishers: int, subscribers: int, messages: int) -> Iterator[list[float]]:
+def clients(port: int, publishers: int, subscribers: int, messages: int,
+            name: str = "load") -> Iterator[list[float]]:
     """What mqtt_load prints; the clients stay connected meanwhile."""
     with subprocess.Popen([built("tests/bench/mqtt_load"), str(port), str(publishers),
-                           str(subscribers), str(messages), "load"], stdin=subprocess.PIPE,
+                           str(subscribers), str(messages), name], stdin=subprocess.PIPE,
                           stdout=subprocess.PIPE) as load:
         assert load.stdout
         yield [float(word) for word in load.stdout.readline().split()]
@@ -98,12 +99,13 @@ def main() -> None:
     chosen = options.parse_args()
     resource.setrlimit(resource.RLIMIT_NOFILE, (resource.getrlimit(resource.RLIMIT_NOFILE)[1],) * 2)
     leat = functools.partial(start_leat, SUBSCRIPTIONS, None)
+    if chosen.other:
+        other = functools.partial(start_leat, SUBSCRIPTIONS, chosen.other)
+        for load in (1, 1000, 1000), (1000, 1, 500), (100, 0, 10000):
+            compare({"Leat": leat, "the other build": other}, load, chosen.rounds)
+        return
     for load in (1, 1000, 200), (1000, 1, 100):
         compare({"Leat": leat, "Mosquitto": start_mosquitto}, load, chosen.rounds)
-    if chosen.other:
-        compare({"Leat": functools.partial(start_leat, [], None), "Leat with subscriptions": leat,
-                 "the other build": functools.partial(start_leat, [], chosen.other)},
-                (100, 0, 10000), chosen.rounds)
     sessions(chosen.rounds)
 
 

@@ -5,9 +5,9 @@
  * MQTT 3.1.1 clients on 127.0.0.1. The subscribers have persistent sessions, and
  * subscribe unless theirs is present. Each publisher sends MESSAGES of 100 bytes with QoS
  * 1, 20 at a time, and each subscriber gets all of them; without publishers each has a
- * filter of its own. Prints the seconds until all were connected, how many sessions were
- * present, and the seconds until all was delivered. Then it waits for the end of its
- * input. */
+ * filter of its own, NAME/NUMBER/#, and waits for MESSAGES. Prints the seconds until all
+ * were connected, how many sessions were present, and the seconds until all was
+ * delivered. Then it waits for the end of its input. */
 #include "proto/base/bytes.h"
 #include "proto/base/check.h"
 #include "proto/base/memory.h"
@@ -183,7 +183,7 @@ int main(int argc, char **argv)
             put_message(&clients[i]);
         client_flush(&clients[i]);
     }
-    while (delivered < publishers * messages * subscribers ||
+    while (delivered < (publishers > 0 ? publishers : 1) * messages * subscribers ||
            acknowledged < publishers * messages)
         serve(poller);
     printf("%f %zu %f\n", connected - began, present, seconds_now() - connected);
