@@ -2,13 +2,12 @@
 # SPDX-License-Identifier: Apache-2.0
 """The console behind nginx, configured as the manual says."""
 import json
-import pathlib
 import re
-import subprocess
 
 from leat_browser import BrowserTest, console_url, expect
 from leat_gateway import ENVELOPES, Api
-from leat_system import ROOT, free_port, main, until
+from leat_nginx import start_nginx
+from leat_system import ROOT, free_port, main
 
 
 class Proxy(BrowserTest):
@@ -19,18 +18,7 @@ class Proxy(BrowserTest):
         self.assertIn("http://127.0.0.1:9644$uri", block)
         block = block.replace("http://127.0.0.1:9644", console_url(broker).rstrip("/"))
         block = re.sub(f"{without} .*", "", block) if without else block
-        port = free_port()
-        home = pathlib.Path(self.directory, f"nginx{port}")
-        home.mkdir()
-        kinds = "client_body", "proxy", "fastcgi", "uwsgi", "scgi"
-        (home / "conf").write_text(f"""daemon off; master_process off; pid pid; events {{}}
-            http {{ access_log off; {"".join(f"{kind}_temp_path {kind};" for kind in kinds)}
-                    server {{ listen 127.0.0.1:{port}; {block} }} }}""")
-        nginx = subprocess.Popen(["/usr/sbin/nginx", "-p", home, "-c", "conf", "-e", "log"])
-        self.addCleanup(nginx.wait)
-        self.addCleanup(nginx.kill)
-        until((home / "pid").exists)
-        return f"http://127.0.0.1:{port}/leat/"
+        return f"http://127.0.0.1:{start_nginx(self, block)}/leat/"
 
     def test_a_wide_topic_a_change_and_a_broker_that_dies(self):
         broker = self.broker(args=["--http.listen", f"127.0.0.1:{free_port()}"])

@@ -136,7 +136,7 @@ class Protocol(MqttTest):
         self.assertEqual(Mqtt(self, self.node).try_connect(properties=b"\x15" + field("X")), 0x8C)
         old = Mqtt(self, self.node, 4)
         self.assertEqual(old.exchange(old.connect_packet(password="without a user")), CLOSED)
-        self.assertEqual(Mqtt(self, self.node).exchange(b"GET / HTTP/1.1\r\n\r\n"), CLOSED)
+        self.assertEqual(Mqtt(self, self.node).exchange(packet(0xC0)), CLOSED)
         device = Mqtt(self, self.node)
         _, body = device.exchange(device.connect_packet(client_id=""))
         for announced in b"\x2a\0", b"\x27\0\1\0\0", b"\x12\0":  # no $share, size, client id

@@ -120,9 +120,9 @@ START_TEST(an_open_packet_id_with_other_content_is_a_new_message)
     PUBLISH(d, "t", "x", .qos = 2, .id = 1);
     EXPECT(d, "PUBREC#1");
     cluster_drop(d);
-    d = OPEN("a", .expiry_s = HOUR_S);
+    EXPECT(d = OPEN("a", .expiry_s = HOUR_S), "CONNACK present");
     PUBLISH(d, _i == 1 ? "u" : "t", _i == 2 ? "y" : "x", .qos = 2, .id = 1);
-    EXPECT(d, "CONNACK present; PUBREC#1");
+    EXPECT(d, "PUBREC#1");
     PUBLISH(d, _i == 1 ? "u" : "t", _i == 2 ? "y" : "x", .qos = 2, .id = 1);
     EXPECT(d, "PUBREC#1");
     ck_assert_int_eq(cluster_log_end("mqtt"), _i == 0 ? 1 : 2);
