@@ -223,6 +223,16 @@ enum status producers_check(const struct producers *t, const struct batch *b,
                : STATUS_OUT_OF_ORDER_SEQUENCE;
 }
 
+bool producers_have_passed(const struct producers *t, const struct batch *b)
+{
+    struct producer room;
+    const struct producer *p = producers_look_up(t, b->producer_id, &room);
+
+    return p != NULL && p->epoch == b->producer_epoch &&
+           (((uint32_t)p->last_sequence - (uint32_t)b->base_sequence) & INT32_MAX) <
+               INT32_MAX / 2;
+}
+
 static void remember(struct producer *p, struct sent s)
 {
     if (p->count == PRODUCER_BATCHES) {

@@ -65,6 +65,9 @@ void producers_begin_late(struct producers **t);
 STATUS_MUST_CHECK enum status producers_check(const struct producers *t,
                                               const struct batch *b, int64_t *base,
                                               int64_t *next);
+/* After OUT_OF_ORDER_SEQUENCE: whether later batches of that epoch are there. Otherwise
+ * `b` follows a gap. */
+bool producers_have_passed(const struct producers *t, const struct batch *b);
 
 /* A batch was appended. Nothing is checked, the leader did. `wall_ms` -1: not known. The
  * table is made when it is needed. */

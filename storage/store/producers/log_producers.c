@@ -10,6 +10,11 @@ enum status log_check_producer(const struct log *log, const struct batch *b,
     return producers_check(log->producers, b, base, next);
 }
 
+bool log_has_passed_batch(const struct log *log, const struct batch *b)
+{
+    return producers_have_passed(log->producers, b);
+}
+
 size_t log_producer_count(const struct log *log)
 {
     return producers_count(log->producers);

@@ -60,8 +60,7 @@ static void seal_append(struct node *n, struct partition *p,
     partition_appended(p);
 }
 
-/* With the batch's own epoch, a sequence number that does not fit means that later
- * batches are stored, which the connection sent only after this one. */
+/* The connection sent later batches only after this one was stored. */
 static void seal_on_shard(struct node *n, struct request *r)
 {
     const Leat__MqttSealRequest *q = REQUEST_AS(Leat__MqttSealRequest, r);
@@ -83,7 +82,8 @@ static void seal_on_shard(struct node *n, struct request *r)
     }
     st = log_check_producer(p->log, &probe, &base, &next);
     s->answer.is_stored =
-        st == STATUS_DUPLICATE_SEQUENCE || st == STATUS_OUT_OF_ORDER_SEQUENCE;
+        st == STATUS_DUPLICATE_SEQUENCE ||
+        (st == STATUS_OUT_OF_ORDER_SEQUENCE && log_has_passed_batch(p->log, &probe));
     if (!s->answer.is_stored && st != STATUS_INVALID_PRODUCER_EPOCH)
         seal_append(n, p, q);
     s->waiter = (struct ack_waiter){.upto = log_end(p->log), .done = seal_on_committed};

@@ -163,6 +163,21 @@ START_TEST(a_seal_finds_the_batch_or_excludes_it_durably)
 }
 END_TEST
 
+/* The second is what an unclean election leaves. */
+START_TEST(a_seal_tells_a_batch_before_the_last_ones_from_one_behind_a_gap)
+{
+    struct device *d = CONNECT("a");
+
+    for (int i = 0; i < 7; i++) {
+        PUBLISH(d, "t", "x");
+        cluster_settle();
+    }
+    ck_assert_str_eq(cluster_call(LEADER, RPC_MQTT_SEAL, seal_request(d, 0)),
+                     "is_stored=true");
+    ck_assert_str_eq(cluster_call(LEADER, RPC_MQTT_SEAL, seal_request(d, 9)), "");
+}
+END_TEST
+
 START_TEST(a_seal_that_is_not_committed_fails_when_its_leader_stops)
 {
     struct call c = {
@@ -272,6 +287,7 @@ void add_tests(TCase *tc)
     tcase_add_test(tc, pages_list_each_session_once_in_order);
     tcase_add_test(tc, waiting_requests_are_refused_when_the_coordinator_moves);
     tcase_add_test(tc, a_seal_finds_the_batch_or_excludes_it_durably);
+    tcase_add_test(tc, a_seal_tells_a_batch_before_the_last_ones_from_one_behind_a_gap);
     tcase_add_test(tc, a_seal_that_is_not_committed_fails_when_its_leader_stops);
     tcase_add_test(tc, incomplete_requests_are_refused);
     tcase_add_test(tc,
