@@ -177,6 +177,7 @@ broker_core_sources = files(
   'mqtt/delivery/match.c',
   'mqtt/delivery/order.c',
   'mqtt/delivery/scan.c',
+  'mqtt/delivery/served.c',
   'mqtt/publishing/inbox.c',
   'mqtt/job.c',
   'mqtt/sessions/listing.c',

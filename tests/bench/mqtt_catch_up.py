@@ -4,13 +4,14 @@
 
 Each session has missed ten commands, which are spread over the telemetry of the same topic. In each
 round one session and a fleet return in turn, and are timed from their first CONNECT to their last
-command. During the fleet's turn new clients connect, subscribe, and wait for a message of their own.
+command. Meanwhile new clients connect, subscribe, and wait for a message of their own.
 """
 import argparse
 import concurrent.futures
 import resource
 import socket
 import statistics
+import threading
 import time
 
 from http_mqtt import spread
@@ -57,10 +58,25 @@ def first_message_ms(port: int) -> float:
     return (time.monotonic() - began) * 1000
 
 
-def catch_up_seconds(port: int, name: str, count: int) -> float:
-    with clients(port, 0, count, COMMANDS, name) as (connecting, present, delivering):
-        assert present == count
-        return connecting + delivering
+def probe_until(port: int, done: threading.Event) -> list[float]:
+    waits = [first_message_ms(port)]
+    while not done.wait(0.05):
+        waits.append(first_message_ms(port))
+    return waits
+
+
+def catch_up(port: int, name: str, count: int) -> tuple[float, list[float]]:
+    """The seconds until all have their commands, and the waits of new subscribers meanwhile."""
+    done = threading.Event()
+    with concurrent.futures.ThreadPoolExecutor(1) as pool:
+        waits = pool.submit(probe_until, port, done)
+        try:
+            with clients(port, 0, count, COMMANDS, name) as (connecting, present, delivering):
+                done.set()
+                assert present == count
+                return connecting + delivering, waits.result()
+        finally:
+            done.set()
 
 
 def main() -> None:
@@ -73,19 +89,16 @@ def main() -> None:
     fleets = {f"{kind}{number}": count for number in range(chosen.rounds)
               for kind, count in (("one", 1), ("fleet", chosen.sessions))}
     alone, together, typical, longest = [], [], [], []
-    with scene() as place, concurrent.futures.ThreadPoolExecutor(1) as pool:
+    with scene() as place:
         port = int(address_of(start_broker(*place, SUBSCRIPTIONS), "mqtt")[1])
         for name, count in fleets.items():
             with clients(port, 0, count, 0, name):
                 pass
         publish_backlog(port, chosen.megabytes, fleets)
         for number in range(chosen.rounds):
-            alone.append(catch_up_seconds(port, f"one{number}", 1))
-            fleet = pool.submit(catch_up_seconds, port, f"fleet{number}", chosen.sessions)
-            waits = [first_message_ms(port)]
-            while not concurrent.futures.wait([fleet], 0.05).done:
-                waits.append(first_message_ms(port))
-            together.append(fleet.result())
+            alone.append(catch_up(port, f"one{number}", 1)[0])
+            seconds, waits = catch_up(port, f"fleet{number}", chosen.sessions)
+            together.append(seconds)
             typical.append(statistics.median(waits))
             longest.append(max(waits))
             time.sleep(2)  # the fleet's sessions are saved before the next round

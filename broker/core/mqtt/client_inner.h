@@ -81,6 +81,9 @@ struct mqtt_queued {
     struct mqtt_delivery *delivery;
     uint8_t qos;
     bool is_retained;
+    /* An earlier connection has sent it with QoS 0, after a message that is sent again.
+     * It is superseded if a later one of its name is sent again, too. */
+    bool is_repeated, is_superseded;
     struct bytes *identifiers; /* of its subscriptions, as properties; owned, or NULL */
 };
 
@@ -195,9 +198,10 @@ struct mqtt_subscriber {
     struct timer retry;
     struct mqtt_match match;
     struct writer identifiers; /* of the match */
-    bool is_served, must_check_acls;
+    bool must_check_acls;
     bool is_bridge; /* it has subscribed with No Local and Retain As Published */
-    STAILQ_ENTRY(mqtt_client) served_link;
+    struct mqtt_clients *served; /* the shard's list that it is in, or NULL */
+    TAILQ_ENTRY(mqtt_client) served_link;
 };
 
 /* SUBSCRIBE or UNSUBSCRIBE. mqtt_subscriber_begin follows one or several. */
@@ -222,6 +226,8 @@ void mqtt_subscriber_on_retained(struct mqtt_client *c, struct bytes name);
 void mqtt_subscription_write_identifier(const struct mqtt_subscription *sub,
                                         struct writer *out);
 
+/* By mqtt.rules. */
+struct bytes mqtt_subscriber_topic_of(const struct mqtt_client *c, struct bytes name);
 /* By the settings and both kinds of ACLs. */
 bool mqtt_subscriber_may_receive(const struct mqtt_client *c, struct bytes name);
 

@@ -3,13 +3,35 @@
 
 #include "broker/core/metadata/image.h"
 #include "broker/core/mqtt/client_inner.h"
+#include "broker/core/mqtt/delivery/served.h"
 #include "broker/core/shard/lease.h"
 #include "proto/base/check.h"
 #include "proto/base/memory.h"
+#include "proto/base/threshold.h"
 
 #include <stdlib.h>
 
 enum { TICK_MS = 1000, PAUSE_MS = 3 * TICK_MS };
+
+SHARED_THRESHOLD(MQTT_SLICE_CLIENTS, 64, 1);
+
+static bool mqtt_tick_clients(struct node *n, struct work *w, int64_t *bytes)
+{
+    struct mqtt_shard *s = n->mqtt;
+    const struct map_entry *e;
+
+    for (size_t i = 0; i < MQTT_SLICE_CLIENTS && s->is_ticking; i++) {
+        s->is_ticking =
+            !n->stopping && (e = map_previous(&s->clients, &s->tick_cursor)) != NULL;
+        if (s->is_ticking) {
+            struct mqtt_client *c = e->value;
+
+            c->session.must_check_in |= s->must_check_in;
+            mqtt_client_tick(c, s->has_new_metadata);
+        }
+    }
+    return s->is_ticking;
+}
 
 /* A broker that the cluster has not heard for a while may have lost its sessions. */
 static void mqtt_on_tick(struct node *n, struct timer *t)
@@ -17,15 +39,18 @@ static void mqtt_on_tick(struct node *n, struct timer *t)
     struct mqtt_shard *s = n->mqtt;
     const bool is_unheard =
         !lease_may_answer(n) || n->now.mono_ms - s->ticked_ms > PAUSE_MS;
-    const bool has_new_metadata = s->checked_metadata != n->image->applied;
-    struct mqtt_client *c;
 
-    for (size_t i = 0; (c = map_next(&s->clients, &i)) != NULL;) {
-        c->session.must_check_in |= s->was_unheard && !is_unheard;
-        mqtt_client_tick(c, has_new_metadata);
+    s->was_unheard |= is_unheard;
+    if (!s->is_ticking) {
+        s->must_check_in = s->was_unheard && !is_unheard;
+        s->was_unheard = is_unheard;
+        s->has_new_metadata = s->checked_metadata != n->image->applied;
+        s->checked_metadata = n->image->applied;
+        s->tick_cursor = SIZE_MAX;
+        s->is_ticking = true;
+        if (mqtt_tick_clients(n, &s->ticking, NULL))
+            work_start_low_priority(n, &s->ticking);
     }
-    s->was_unheard = is_unheard;
-    s->checked_metadata = n->image->applied;
     if (s->clients.count > 0)
         mqtt_shard_wake(s);
 }
@@ -45,7 +70,8 @@ struct mqtt_shard *mqtt_shard_of(struct node *n)
                                        .properties = writer_growing(),
                                        .tick.fire = mqtt_on_tick,
                                        .refresh.fire = mqtt_on_refresh};
-        STAILQ_INIT(&n->mqtt->served);
+        n->mqtt->ticking.run = mqtt_tick_clients;
+        mqtt_served_init(n->mqtt);
     }
     return n->mqtt;
 }

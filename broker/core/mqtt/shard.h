@@ -8,6 +8,9 @@
 #include "broker/core/mqtt/delivery/trie.h"
 
 struct mqtt_client;
+TAILQ_HEAD(mqtt_clients, mqtt_client);
+
+extern uint32_t MQTT_SLICE_CLIENTS; /* that are ticked or served between two turns */
 
 struct mqtt_shard {
     struct node *node;
@@ -23,15 +26,23 @@ struct mqtt_shard {
     size_t trie_bytes;                 /* as counted in the memory budget */
     uint64_t matches;                  /* records that were matched */
     SLIST_HEAD(, mqtt_client) matched; /* by the present one */
-    STAILQ_HEAD(, mqtt_client) served; /* by the present fetch */
     struct memory_hold queues;         /* of all outboxes, without their messages */
     struct map retained;               /* buffers of retained deliveries, by name */
     struct map deliveries;             /* those of the others, by their record */
+
+    /* delivery/served.h */
+    struct mqtt_clients served, ready, lingering;
+    struct work sending;
+    bool is_sending;
 
     struct writer output, properties; /* scratch */
     struct timer tick, refresh;
     int64_t ticked_ms, checked_metadata;
     bool was_unheard;
+    /* A tick takes the clients in slices. */
+    struct work ticking;
+    size_t tick_cursor; /* in `clients` */
+    bool is_ticking, must_check_in, has_new_metadata;
 };
 
 struct mqtt_shard *mqtt_shard_of(struct node *n);

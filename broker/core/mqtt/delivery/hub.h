@@ -106,9 +106,6 @@ bool mqtt_group_is_live(const struct mqtt_topic *t, int32_t partition,
 /* Offers a record to the moving cursors of its partition. */
 void mqtt_match_record(struct mqtt_topic *t, int32_t partition, const struct batch *b,
                        const struct record *r);
-/* mqtt_hub_send_served will continue that client. */
-void mqtt_hub_note_served(struct mqtt_client *c);
-void mqtt_hub_send_served(struct mqtt_shard *s);
 
 /* A message on its way to clients, which share it. */
 struct mqtt_delivery {

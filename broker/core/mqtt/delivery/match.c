@@ -5,6 +5,7 @@
 
 #include "broker/core/gateway/shared_bytes.h"
 #include "broker/core/mqtt/delivery/order.h"
+#include "broker/core/mqtt/delivery/served.h"
 #include "broker/core/records/produce_restore.h"
 #include "broker/core/settings/config.h"
 #include "proto/base/check.h"
@@ -102,16 +103,38 @@ static bool cursor_has_sent(const struct mqtt_cursor *cursor, const struct hub_m
            (cursor->sent_epoch == 0 || m->batch->leader_epoch <= cursor->sent_epoch);
 }
 
-static bool cursor_is_due(const struct mqtt_cursor *cursor, const struct hub_match *m)
+static void hub_decode_record(struct hub_match *m)
 {
-    return cursor->group == m->cursors->moving &&
-           m->record->offset >= cursor->at.offset &&
-           m->record->offset >= cursor->group->at.offset && !cursor_has_sent(cursor, m);
+    if (m->bytes > 0)
+        return;
+    m->content = mqtt_content_of(m->record, &m->topic->shard->properties);
+    m->bytes = mqtt_message_bytes(&m->content.message);
+    const struct mqtt_delivery like = {.content = m->content,
+                                       m->topic,
+                                       m->topic->generation,
+                                       m->cursors->partition,
+                                       m->record->offset};
+
+    m->delivery =
+        hub_find_delivery(&m->topic->shard->deliveries, hub_delivery_key(&like), &like);
+}
+
+/* After a message that is sent again, the retained ones of QoS 0 are, too. They may be
+ * newer states of the same MQTT topic. */
+static bool cursor_is_due(const struct mqtt_cursor *cursor, struct hub_match *m)
+{
+    if (cursor->group != m->cursors->moving || m->record->offset < cursor->at.offset ||
+        m->record->offset < cursor->group->at.offset)
+        return false;
+    if (!cursor_has_sent(cursor, m))
+        return true;
+    hub_decode_record(m);
+    return m->content.message.is_retained && m->content.message.qos == 0;
 }
 
 static void hub_on_match(void *ctx, struct mqtt_trie_entry *e)
 {
-    const struct hub_match *m = ctx;
+    struct hub_match *m = ctx;
     const struct mqtt_subscription *sub =
         container_of(e, struct mqtt_subscription, entry);
     struct mqtt_client *c = sub->client;
@@ -137,13 +160,6 @@ static void hub_on_match(void *ctx, struct mqtt_trie_entry *e)
     match->keeps_retain |= (sub->options & MQTT_OPTION_RETAIN_AS_PUBLISHED) != 0;
 }
 
-void mqtt_hub_note_served(struct mqtt_client *c)
-{
-    if (!c->subscriber.is_served)
-        STAILQ_INSERT_TAIL(&c->shard->served, c, subscriber.served_link);
-    c->subscriber.is_served = true;
-}
-
 static void cursor_park_before(struct mqtt_interest *in, const struct hub_match *m)
 {
     mqtt_interest_rewind(in, m->cursors->partition, INT64_MAX);
@@ -156,22 +172,6 @@ static void cursor_fall_behind(struct mqtt_interest *in, const struct hub_match 
     MARK("an MQTT subscriber falls behind");
     in->client->outbox.refused_bytes = m->bytes;
     cursor_park_before(in, m);
-}
-
-static void hub_decode_record(struct hub_match *m)
-{
-    if (m->bytes > 0)
-        return;
-    m->content = mqtt_content_of(m->record, &m->topic->shard->properties);
-    m->bytes = mqtt_message_bytes(&m->content.message);
-    const struct mqtt_delivery like = {.content = m->content,
-                                       m->topic,
-                                       m->topic->generation,
-                                       m->cursors->partition,
-                                       m->record->offset};
-
-    m->delivery =
-        hub_find_delivery(&m->topic->shard->deliveries, hub_delivery_key(&like), &like);
 }
 
 /* False: there is no copy yet, and the client waits for its memory. */
@@ -212,23 +212,27 @@ static void hub_offer(struct mqtt_client *c, struct hub_match *m)
 {
     const struct mqtt_match *match = &c->subscriber.match;
     const struct mqtt_message *message = &m->content.message;
-    const uint8_t qos = message->qos < match->qos ? message->qos : match->qos;
+    struct mqtt_interest *in = match->interest;
+    const bool is_repeated = cursor_has_sent(&in->cursors[m->cursors->partition], m);
     struct bytes identifiers = {c->subscriber.identifiers.data,
                                 c->subscriber.identifiers.len};
 
     if (hub_skips_backlog(c, m))
         return;
-    mqtt_hub_note_served(c);
-    if (c->is_closed ||
-        mqtt_order_holds_record(match->interest, m->cursors->partition, m->record))
-        cursor_park_before(match->interest, m);
-    else if (!mqtt_outbox_accepts(c, m->bytes) || !hub_copy_record(m, c))
-        cursor_fall_behind(match->interest, m);
-    else
+    mqtt_served_add(c);
+    if (!is_repeated &&
+        (c->is_closed || mqtt_order_holds_record(in, m->cursors->partition, m->record)))
+        cursor_park_before(in, m);
+    else if (mqtt_outbox_accepts(c, m->bytes) && hub_copy_record(m, c))
         mqtt_outbox_add(c,
-                        (struct mqtt_queued){m->delivery, qos,
-                                             message->is_retained && match->keeps_retain,
-                                             &identifiers});
+                        (struct mqtt_queued){
+                            .delivery = m->delivery,
+                            .qos = message->qos < match->qos ? message->qos : match->qos,
+                            .is_retained = message->is_retained && match->keeps_retain,
+                            .is_repeated = is_repeated,
+                            .identifiers = &identifiers});
+    else if (!is_repeated)
+        cursor_fall_behind(in, m);
 }
 
 /* Restored records are no new messages. The right to write to a topic must not reach the
@@ -256,18 +260,6 @@ static void hub_take_record(struct hub_match *m)
             hub_copy_record(m, c);
     SLIST_FOREACH (c, &s->matched, subscriber.match.link)
         hub_offer(c, m);
-}
-
-void mqtt_hub_send_served(struct mqtt_shard *s)
-{
-    struct mqtt_client *c;
-
-    while ((c = STAILQ_FIRST(&s->served)) != NULL) {
-        STAILQ_REMOVE_HEAD(&s->served, subscriber.served_link);
-        c->subscriber.is_served = false;
-        mqtt_outbox_drop_missing(c);
-        mqtt_outbox_send(c);
-    }
 }
 
 /* What was sent before is sent again whether or not a filter still matches it. False if
@@ -301,7 +293,7 @@ void mqtt_match_record(struct mqtt_topic *t, int32_t partition, const struct bat
         struct mqtt_interest *in =
             container_of(first, const struct mqtt_alarm, at)->interest;
 
-        mqtt_hub_note_served(in->client);
+        mqtt_served_add(in->client);
         if (hub_reload_missing(in, &m))
             mqtt_interest_set_alarm(in, partition, r->offset + 1);
         else

@@ -76,27 +76,23 @@ void mqtt_order_set_barriers(struct mqtt_interest *in, const Leat__MqttPosition 
     in->located_ms = in->client->node->now.mono_ms;
 }
 
-bool mqtt_order_advance(struct mqtt_interest *in)
+void mqtt_order_advance(struct mqtt_interest *in)
 {
     int32_t lowest = in->topic->count;
 
-    if (in->order == ORDER_NEEDS_BARRIERS) {
-        in->order = ORDER_AWAITS_BARRIERS;
-        return true;
-    }
-    for (int32_t i = 0; in->order != ORDER_FREE && i < in->topic->count; i++) {
+    CHECK(in->order == ORDER_AWAITS_BARRIERS);
+    for (int32_t i = 0; i < in->topic->count; i++) {
         const int32_t awaited = in->cursors[i].awaited_count;
 
         if (awaited == 0 && !order_is_at_barrier(in, i))
-            return false;
+            return;
         lowest = awaited > 0 && awaited < lowest ? awaited : lowest;
     }
-    if (in->order == ORDER_FREE || mqtt_outbox_has_pending(in->client, in->topic))
-        return false;
+    if (mqtt_outbox_has_pending(in->client, in->topic))
+        return;
     CHECK(lowest > in->ordered_count);
     in->ordered_count = lowest;
     in->order = ORDER_FREE;
     for (int32_t i = 0; i < in->topic->count; i++)
         in->cursors[i].awaited_count = 0;
-    return false;
 }

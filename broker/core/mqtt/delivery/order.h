@@ -7,7 +7,8 @@
  *
  *   - The retained messages of a SUBSCRIBE wait for the backlog.
  *   - When partitions are added, keys move. A record that shows a mapping for more than
- * the interest's `ordered_count` partitions waits for the key's former partition. Once
+ * the interest's `ordered_count` partitions waits for the key's former partition, also
+ *     behind open transactions. Once
  * each cursor is at its barrier or before such a record, and the client has acknowledged
  *     what came before, the count rises to the lowest one that is awaited. */
 #pragma once
@@ -27,5 +28,5 @@ bool mqtt_order_holds_cursor(const struct mqtt_interest *in, int32_t partition);
 bool mqtt_order_has_reached_barriers(const struct mqtt_interest *in);
 /* The cursors are parked. */
 void mqtt_order_set_barriers(struct mqtt_interest *in, const Leat__MqttPosition *at);
-/* Raises `ordered_count` if that is due. True if it needs new barriers first. */
-bool mqtt_order_advance(struct mqtt_interest *in);
+/* Raises `ordered_count` if that is due. */
+void mqtt_order_advance(struct mqtt_interest *in);

@@ -182,10 +182,12 @@ static size_t outbox_unsent_bytes(const struct mqtt_outbox *o)
 bool mqtt_outbox_accepts_missing(const struct mqtt_client *c, size_t bytes)
 {
     const struct mqtt_outbox *o = &c->outbox;
+    const size_t ready =
+        amount_minus(o->ready_bytes, outbox_open_retained_bytes(o, false));
 
     return !c->is_closed &&
-           (o->ready_bytes + bytes < outbox_share(c) ||
-            (o->ready_bytes < outbox_short_bytes() &&
+           (ready + bytes < outbox_share(c) ||
+            (ready < outbox_short_bytes() &&
              o->open_count - o->missing < outbox_window(o) && c->host->has_room(c->ctx)));
 }
 
@@ -384,6 +386,13 @@ void mqtt_outbox_reload(struct mqtt_client *c, struct mqtt_delivery *d)
         buf_ref(d->bytes.buf);
         outbox_set_ready(c, x, d);
     }
+    for (size_t i = 0; i < c->outbox.count; i++) {
+        struct mqtt_queued *item = outbox_at(&c->outbox, i);
+
+        item->is_superseded |=
+            item->is_repeated &&
+            bytes_equal(item->delivery->content.message.topic, d->content.message.topic);
+    }
 }
 
 static struct mqtt_exchange *outbox_first_named(const struct mqtt_outbox *o)
@@ -524,6 +533,21 @@ static bool outbox_publish_exchange(struct mqtt_client *c, struct mqtt_exchange 
     return false;
 }
 
+/* A retained message is not sent again before the older records of its partition. */
+static bool outbox_follows_missing(const struct mqtt_client *c,
+                                   const struct mqtt_exchange *x)
+{
+    for (const struct mqtt_exchange *before = c->outbox.open;
+         c->outbox.missing > 0 && x->topic == NULL && before < x; before++)
+        if (before->phase == EXCHANGE_MISSING && before->topic != NULL &&
+            before->partition == x->partition &&
+            bytes_equal(
+                bytes_of(before->topic->name),
+                mqtt_subscriber_topic_of(c, x->item.delivery->content.message.topic)))
+            return true;
+    return false;
+}
+
 /* Returns whether a PUBLISH still waits, which no later one may pass. */
 static bool outbox_send_exchanges(struct mqtt_client *c)
 {
@@ -542,7 +566,7 @@ static bool outbox_send_exchanges(struct mqtt_client *c)
                 c, (struct mqtt_ack){.type = MQTT_PUBREL, .packet_id = x->packet_id});
         } else if (x->phase == EXCHANGE_NAMED) {
             waits = true;
-        } else if (x->phase == EXCHANGE_READY) {
+        } else if (x->phase == EXCHANGE_READY && !outbox_follows_missing(c, x)) {
             waits = waits || x->save > c->session.saved ||
                     in_flight >= outbox_window(o) || !c->host->has_room(c->ctx);
             if (!waits && outbox_publish_exchange(c, x))
@@ -601,7 +625,8 @@ void mqtt_outbox_send(struct mqtt_client *c)
         if (item.delivery->topic == NULL)
             mqtt_subscriber_on_retained(c, item.delivery->content.message.topic);
         if (x == NULL) {
-            outbox_publish(c, item, 0, false);
+            if (!item.is_superseded)
+                outbox_publish(c, item, 0, false);
             outbox_release_item(item);
         } else if (!(waits = waits || x->save > 0)) {
             outbox_publish_exchange(c, x);
@@ -668,7 +693,8 @@ void mqtt_outbox_save(const struct mqtt_client *c, struct arena *arena,
                 ? p->positions[mqtt_progress_position(p, d->topic)]->offsets
                 : NULL;
 
-        if (offsets != NULL && d->offset < offsets[d->partition])
+        if (offsets != NULL && d->offset < offsets[d->partition] &&
+            !outbox_at(o, i)->is_repeated)
             offsets[d->partition] = d->offset;
     }
     p->last_packet_id = o->last_id;
@@ -706,8 +732,9 @@ void mqtt_outbox_load(struct mqtt_client *c, const Leat__MqttProgress *p)
         struct mqtt_interest *in = mqtt_progress_interest(c, p, out->position);
         const bool is_readable =
             in != NULL && (uint32_t)out->partition < (uint32_t)in->topic->count;
-        struct mqtt_queued item = {NULL, (uint8_t)out->qos, out->is_retained,
-                                   outbox_copy_identifiers(mqtt_bytes(out->identifiers))};
+        struct mqtt_queued item = {
+            NULL, (uint8_t)out->qos, out->is_retained,
+            .identifiers = outbox_copy_identifiers(mqtt_bytes(out->identifiers))};
         enum exchange_phase phase =
             out->is_received ? EXCHANGE_RECEIVED : EXCHANGE_MISSING;
 

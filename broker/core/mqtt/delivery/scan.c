@@ -8,6 +8,7 @@
  * smaller backlog, so a new subscriber does not wait for the sweep. */
 #include "broker/core/mqtt/client_inner.h"
 
+#include "broker/core/mqtt/delivery/served.h"
 #include "broker/core/shard/metrics.h"
 #include "broker/core/shard/problems.h"
 #include "proto/base/check.h"
@@ -111,12 +112,13 @@ static void scan_go_back(struct mqtt_cursors *all, struct read_place at)
         if (cursor->sent_below > at.offset)
             cursor->sent_below = at.offset;
         mqtt_subscriber_cut_starts(in, all->partition, at.offset);
-        mqtt_hub_note_served(in->client);
+        mqtt_served_add(in->client);
     }
 }
 
 /* If the log ends here, an offset beyond it that was known before the fetch is gone. */
-static void scan_answer_alarms(struct mqtt_cursors *all, bool is_at_end, int64_t began_ms)
+static void scan_answer_alarms(struct mqtt_cursors *all, bool is_at_end,
+                               const struct mqtt_advance *a)
 {
     struct mqtt_group *g = all->moving;
     struct heap waiting = {0};
@@ -132,13 +134,13 @@ static void scan_answer_alarms(struct mqtt_cursors *all, bool is_at_end, int64_t
         struct mqtt_cursor *cursor = &in->cursors[all->partition];
 
         heap_remove(&waiting, first);
-        if (is_at_end && began_ms >= in->located_ms) {
-            cursor->is_barrier_gone = cursor->barrier > g->at.offset;
+        if (is_at_end && a->began_ms >= in->located_ms) {
+            cursor->is_barrier_gone = cursor->barrier > a->result->high_watermark;
             if (cursor->sent_below > g->at.offset)
                 cursor->sent_below = g->at.offset;
         }
         mqtt_interest_set_alarm(in, all->partition, g->at.offset);
-        mqtt_hub_note_served(in->client);
+        mqtt_served_add(in->client);
     }
     heap_release(&waiting);
 }
@@ -193,7 +195,7 @@ static void scan_on_advanced(struct mqtt_tail *tail, const struct mqtt_advance *
         scan_refuse_too_large(all);
     if (all->moving != NULL) {
         all->moving->needs_check = false;
-        scan_answer_alarms(all, p->is_at_end, a->began_ms);
+        scan_answer_alarms(all, p->is_at_end, a);
         if (p->is_at_end && !scan_live(t, partition)->is_followed)
             mqtt_tail_follow(&t->tails[TAIL_LIVE].tail, partition, all->moving->at, true);
     }
@@ -209,9 +211,14 @@ static void scan_on_advanced(struct mqtt_tail *tail, const struct mqtt_advance *
 
 static void scan_on_fetched(struct mqtt_tail *tail)
 {
-    mqtt_hub_send_served(scan_topic_of(tail)->shard);
+    struct mqtt_topic *t = scan_topic_of(tail);
+
+    if (tail == &t->tails[TAIL_SWEEP].tail)
+        mqtt_served_defer(t->shard);
+    else
+        mqtt_served_send(t->shard);
     if (!tail->waits)
-        mqtt_scan_wake(scan_topic_of(tail));
+        mqtt_scan_wake(t);
 }
 
 /* ---- scheduling ---- */
@@ -268,8 +275,9 @@ static const struct mqtt_group *scan_choose_express(const struct mqtt_topic *t,
 static void scan_on_schedule(struct node *n, struct timer *timer)
 {
     struct mqtt_topic *t = container_of(timer, struct mqtt_topic, schedule);
+    bool is_sweeping = false;
 
-    for (int32_t i = 0; i < t->count; i++)
+    for (int32_t i = 0; i < t->count; i++) {
         for (int which = TAIL_SWEEP; which < TAILS; which++) {
             struct mqtt_tail *tail = &t->tails[which].tail;
             const struct mqtt_group *g;
@@ -282,6 +290,10 @@ static void scan_on_schedule(struct node *n, struct timer *timer)
             else
                 mqtt_tail_stop(tail, i);
         }
+        is_sweeping |= t->tails[TAIL_SWEEP].tail.partitions[i].is_followed;
+    }
+    if (!is_sweeping)
+        mqtt_served_end_lingering(t->shard);
 }
 
 void mqtt_scan_wake(struct mqtt_topic *t)

@@ -7,6 +7,7 @@
 
 #include "broker/core/gateway/offset_lookup.h"
 #include "broker/core/mqtt/delivery/order.h"
+#include "broker/core/mqtt/delivery/served.h"
 #include "broker/core/mqtt/publishing/messages.h"
 #include "broker/core/mqtt/sessions/position.h"
 #include "broker/core/shard/metrics.h"
@@ -165,7 +166,7 @@ static bool subscriber_may_read(const struct mqtt_client *c, struct bytes topic)
            (permit_operations(&r, ACL_TOPIC, topic) >> ACL_READ & 1);
 }
 
-static struct bytes subscriber_topic_of(const struct mqtt_client *c, struct bytes name)
+struct bytes mqtt_subscriber_topic_of(const struct mqtt_client *c, struct bytes name)
 {
     return mqtt_rules_topic(config_text(c->node->o.config, CONFIG_MQTT_RULES), name);
 }
@@ -174,7 +175,7 @@ bool mqtt_subscriber_may_receive(const struct mqtt_client *c, struct bytes name)
 {
     return config_number(c->node->o.config, CONFIG_MQTT_SUBSCRIPTIONS) &&
            mqtt_client_may(c, false, name) &&
-           subscriber_may_read(c, subscriber_topic_of(c, name));
+           subscriber_may_read(c, mqtt_subscriber_topic_of(c, name));
 }
 
 /* For the audit log. */
@@ -444,6 +445,8 @@ static void subscriber_add_starts(struct mqtt_client *c, struct mqtt_interest *i
     struct mqtt_subscription *sub;
 
     mqtt_order_set_barriers(in, at);
+    if (in->order != ORDER_FREE)
+        in->order = ORDER_NEEDS_BARRIERS;
     for (size_t n = 0; (sub = map_next(&c->subscriber.subscriptions, &n)) != NULL;)
         for (int32_t i = sub->is_new && subscription_needs(sub, in->topic) ? 0 : count;
              i < count; i++)
@@ -478,15 +481,16 @@ static void subscriber_on_located(void *owner, const struct request *r)
     mqtt_subscriber_continue(c);
 }
 
-struct since_job {
+/* For the offsets at `since_ms`, or for the barriers of an interest that is located. */
+struct lookup_job {
     struct mqtt_job job;
     struct offset_lookup lookup;
     uint32_t generation;
 };
 
-static void subscriber_on_since(struct offset_lookup *l)
+static void subscriber_on_looked_up(struct offset_lookup *l)
 {
-    const struct since_job *j = container_of(l, struct since_job, lookup);
+    const struct lookup_job *j = container_of(l, struct lookup_job, lookup);
     struct mqtt_client *c = j->job.owner;
     struct mqtt_interest *in = c->subscriber.asked;
     Leat__MqttPosition at = LEAT__MQTT_POSITION__INIT;
@@ -498,17 +502,21 @@ static void subscriber_on_since(struct offset_lookup *l)
         mqtt_position_set(&at, i,
                           read_place_at(l->rows[i].offset, l->rows[i].previous_epoch));
     }
-    if (is_found)
+    if (is_found && in->is_located) {
+        mqtt_order_set_barriers(in, &at);
+        in->order = ORDER_AWAITS_BARRIERS;
+    } else if (is_found) {
         mqtt_interest_locate(in, &at);
-    for (size_t i = 0; is_found && i < l->count; i++)
-        in->cursors[i].is_backlog = true;
+        for (size_t i = 0; i < l->count; i++)
+            in->cursors[i].is_backlog = true;
+    }
     gateway_finish(l->call);
     subscriber_retry(c, is_found ? 0 : ROUTE_RETRY_MS);
 }
 
-static void subscriber_begin_since(struct gateway_call *g)
+static void subscriber_begin_lookup(struct gateway_call *g)
 {
-    struct since_job *j = container_of(g, struct since_job, job.call);
+    struct lookup_job *j = container_of(g, struct lookup_job, job.call);
     const struct mqtt_interest *in =
         ((struct mqtt_client *)j->job.owner)->subscriber.asked;
     const size_t count = (size_t)in->topic->count;
@@ -519,11 +527,12 @@ static void subscriber_begin_since(struct gateway_call *g)
                                .rows = gateway_alloc(g, count * sizeof *j->lookup.rows),
                                .count = count,
                                .deadline_ms = g->node->now.mono_ms + MQTT_ASK_MS,
-                               .then = subscriber_on_since};
+                               .then = subscriber_on_looked_up};
     for (size_t i = 0; i < count; i++)
-        j->lookup.rows[i] = (struct lookup_row){.topic = in->topic->name,
-                                                .partition = (int32_t)i,
-                                                .timestamp_ms = in->since_ms};
+        j->lookup.rows[i] = (struct lookup_row){
+            .topic = in->topic->name,
+            .partition = (int32_t)i,
+            .timestamp_ms = in->is_located ? LOOKUP_LATEST : in->since_ms};
     offset_lookup_start(&j->lookup);
 }
 
@@ -573,16 +582,17 @@ static bool subscriber_finish_request(struct mqtt_client *c)
         CHECK(!s->reloaded.failed);
         q.kind = LEAT__MQTT_RETAINED_REQUEST__KIND__READ;
         q.filter = mqtt_binary(name);
-        subscriber_ask(c, &q, mqtt_hub_topic(c->shard, subscriber_topic_of(c, name)),
+        subscriber_ask(c, &q, mqtt_hub_topic(c->shard, mqtt_subscriber_topic_of(c, name)),
                        subscriber_on_reloaded);
         return false;
     }
     SLIST_FOREACH (s->asked, &s->interests, of_client)
-        if (s->asked->needs_offsets) {
-            if (s->asked->since_ms > 0 && !s->asked->is_located)
+        if (s->asked->needs_offsets || s->asked->order == ORDER_NEEDS_BARRIERS) {
+            if (!s->asked->needs_offsets ||
+                (s->asked->since_ms > 0 && !s->asked->is_located))
                 mqtt_job_begin(
-                    mqtt_job_new(c->node, sizeof(struct since_job), c, &s->job),
-                    subscriber_begin_since);
+                    mqtt_job_new(c->node, sizeof(struct lookup_job), c, &s->job),
+                    subscriber_begin_lookup);
             else
                 subscriber_ask(c, &q, s->asked->topic, subscriber_on_located);
             return false;
@@ -618,13 +628,14 @@ static void subscriber_on_page(void *owner, const struct request *r)
 
         if ((uint32_t)m->partition >= (uint32_t)in->topic->count ||
             m->offset >= in->cursors[m->partition].barrier ||
-            !bytes_equal(subscriber_topic_of(c, mqtt_bytes(m->name)),
+            !bytes_equal(mqtt_subscriber_topic_of(c, mqtt_bytes(m->name)),
                          bytes_of(in->topic->name)))
             continue;
         d = mqtt_delivery_of_retained(c->shard, m);
-        mqtt_outbox_add(c, (struct mqtt_queued){
-                               d, m->qos < qos ? (uint8_t)m->qos : qos, true,
-                               &(struct bytes){s->identifiers.data, s->identifiers.len}});
+        mqtt_outbox_add(
+            c, (struct mqtt_queued){d, m->qos < qos ? (uint8_t)m->qos : qos, true,
+                                    .identifiers = &(struct bytes){s->identifiers.data,
+                                                                   s->identifiers.len}});
         mqtt_delivery_unref(d);
     }
     write_bytes(&s->page_end, a->next.data, a->next.len);
@@ -695,13 +706,15 @@ static void subscriber_continue_pages(struct mqtt_client *c)
 /* True if an interest needs new barriers. */
 static bool subscriber_advance_order(struct mqtt_client *c)
 {
-    bool needs_offsets = false;
+    bool needs_barriers = false;
     struct mqtt_interest *in;
 
     SLIST_FOREACH (in, &c->subscriber.interests, of_client)
-        if (in->order != ORDER_FREE && c->state == CLIENT_OPEN && mqtt_order_advance(in))
-            needs_offsets = in->needs_offsets = true;
-    return needs_offsets;
+        if (in->order == ORDER_AWAITS_BARRIERS)
+            mqtt_order_advance(in);
+        else
+            needs_barriers |= in->order == ORDER_NEEDS_BARRIERS;
+    return needs_barriers && c->state == CLIENT_OPEN;
 }
 
 void mqtt_subscriber_continue(struct mqtt_client *c)
@@ -811,6 +824,7 @@ void mqtt_subscriber_release(struct mqtt_client *c)
     struct mqtt_subscription *sub;
 
     mqtt_subscriber_stop(c);
+    mqtt_served_remove(c);
     for (size_t i = 0; (sub = map_next(&s->subscriptions, &i)) != NULL;)
         subscription_free(sub);
     subscriber_drop_interests(c);

@@ -567,6 +567,7 @@ static void inbox_submit(struct mqtt_client *c)
         .call = &w->call,
         .items = items,
         .client_id = c->id,
+        .alive_ms = c->heard_ms,
         .is_bridge = c->subscriber.is_bridge,
         .producer = c->session.is_local || PLANT(65) ? NULL : &c->producer,
         .is_delivered = !c->session.is_local &&

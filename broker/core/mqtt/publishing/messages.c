@@ -140,7 +140,6 @@ static void mqtt_admit_topic(struct topic_publish *t)
         if (item->message.is_will && !item->status) {
             CHECK(t->count == 1);
             q.will_name = mqtt_binary(item->message.topic);
-            q.will_age_ms = c->node->now.mono_ms - t->store->alive_ms;
         }
     }
     if (retained == 0 && q.will_name.len == 0) {
@@ -153,10 +152,8 @@ static void mqtt_admit_topic(struct topic_publish *t)
     q.client_hash = crc32c(crc32c(0, c->who.principal.data, c->who.principal.len),
                            q.client_id, strlen(q.client_id));
     q.is_bridge = t->store->is_bridge;
-    if (t->store->producer != NULL) {
-        q.producer_id = t->store->producer->id;
-        q.producer_epoch = t->store->producer->epoch;
-    }
+    q.age_ms = c->node->now.mono_ms - t->store->alive_ms;
+    q.producer_id = t->store->producer != NULL ? t->store->producer->id : -1;
     q.names = gateway_alloc(c, retained * sizeof *q.names);
     for (size_t i = 0; i < t->count; i++)
         if (mqtt_needs_admission(t->items[i]))

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "broker/core/mqtt/retained/versions.h"
 
-#include "broker/core/mqtt/sessions/coordinator_inner.h"
 #include "proto/base/check.h"
 #include "proto/base/crc32c.h"
 #include "proto/base/mark.h"
@@ -74,20 +73,13 @@ static const struct retained_version *versions_latest(const struct mqtt_versions
     return m != NULL ? &m->version : NULL;
 }
 
-/* The same for a connection and for its will. */
-static uint32_t versions_connection_hash(int64_t producer_id, int32_t producer_epoch)
+/* A session keeps its producer id until its will is stored. */
+static uint32_t versions_producer_hash(int64_t producer_id)
 {
     uint8_t id[8];
 
     store_u64(id, (uint64_t)producer_id);
-    return crc32c((uint32_t)(producer_epoch / EPOCH_OF_NEXT_CONNECTION), id, sizeof id);
-}
-
-static bool origins_are_one_client(const struct mqtt_origin *a,
-                                   const struct mqtt_origin *b)
-{
-    return a->connection_hash == b->connection_hash ||
-           (a->client_hash != 0 && a->client_hash == b->client_hash);
+    return crc32c(0, id, sizeof id);
 }
 
 /* A time in the future is from a wrong clock, and proves nothing. */
@@ -95,7 +87,7 @@ static bool origin_outdates_will(const struct mqtt_origin *origin,
                                  const struct mqtt_origin *will, int64_t will_age_ms,
                                  int64_t wall_ms)
 {
-    return !origins_are_one_client(origin, will) && origin->admitted_ms > 0 &&
+    return origin->producer_hash != will->producer_hash && origin->admitted_ms > 0 &&
            origin->admitted_ms <= wall_ms &&
            wall_ms - origin->admitted_ms < will_age_ms && !PLANT(100);
 }
@@ -115,11 +107,10 @@ static void versions_check_will(const struct mqtt_versions *all,
     const struct retained_version *latest = versions_latest(all, t, name);
     const struct name_state *s = versions_find(all, name);
 
-    a->is_will_outdated =
-        latest != NULL &&
-        origin_outdates_will(&latest->origin, will, q->will_age_ms, now.wall_ms);
+    a->is_will_outdated = latest != NULL && origin_outdates_will(&latest->origin, will,
+                                                                 q->age_ms, now.wall_ms);
     a->must_wait = !a->is_will_outdated && admission_is_awaited(s, now.mono_ms) &&
-                   origin_outdates_will(&s->origin, will, q->will_age_ms, now.wall_ms);
+                   origin_outdates_will(&s->origin, will, q->age_ms, now.wall_ms);
 }
 
 void mqtt_versions_admit(struct mqtt_versions *all, const struct mqtt_retained_topic *t,
@@ -128,8 +119,8 @@ void mqtt_versions_admit(struct mqtt_versions *all, const struct mqtt_retained_t
 {
     const bool is_will = q->will_name.len > 0;
     const struct mqtt_origin origin = {
-        .admitted_ms = is_will || q->is_bridge ? 0 : now.wall_ms,
-        .connection_hash = versions_connection_hash(q->producer_id, q->producer_epoch),
+        .admitted_ms = is_will || q->is_bridge ? 0 : now.wall_ms - q->age_ms,
+        .producer_hash = versions_producer_hash(q->producer_id),
         .client_hash = q->client_hash};
     struct name_state *s;
 
@@ -138,13 +129,12 @@ void mqtt_versions_admit(struct mqtt_versions *all, const struct mqtt_retained_t
     for (size_t i = 0; !is_will && i < q->n_names; i++) {
         s = versions_find(all, mqtt_bytes(q->names[i]));
         a->must_wait |= admission_is_awaited(s, now.mono_ms) && s->is_will &&
-                        !origins_are_one_client(&s->origin, &origin);
+                        s->origin.producer_hash != origin.producer_hash;
     }
     for (size_t i = 0; !a->must_wait && !a->is_will_outdated && i < q->n_names; i++) {
         if ((s = versions_add(all, mqtt_bytes(q->names[i]))) == NULL)
             continue;
-        s->unread =
-            s->origin.connection_hash == origin.connection_hash ? s->unread + 1 : 1;
+        s->unread = s->origin.producer_hash == origin.producer_hash ? s->unread + 1 : 1;
         s->origin = origin;
         s->is_will = is_will;
         s->awaited_until_ms = now.mono_ms + ADMISSION_MS;
@@ -164,22 +154,21 @@ struct retained_version mqtt_versions_identify(struct mqtt_versions *all,
         .partition = partition,
         .offset = r->offset,
         .timestamp_ms = r->timestamp < now.wall_ms ? r->timestamp : now.wall_ms,
-        .origin.connection_hash =
-            versions_connection_hash(b->producer_id, b->producer_epoch)};
+        .origin.producer_hash = versions_producer_hash(b->producer_id)};
 
     *client_id = NULL;
-    if (s != NULL && s->unread > 0 &&
-        s->origin.connection_hash == v.origin.connection_hash) {
+    if (s != NULL && s->unread > 0 && s->origin.producer_hash == v.origin.producer_hash) {
         s->unread--;
         v.origin = s->origin;
         *client_id = s->client_id;
     } else if (!mqtt_record_is_will(r)) {
         v.origin.admitted_ms = v.timestamp_ms;
     }
-    if (v.origin.admitted_ms == 0 &&
-        (replaced = versions_latest(all, t, r->key)) != NULL) {
+    replaced = versions_latest(all, t, r->key);
+    if (replaced != NULL && replaced->origin.admitted_ms > v.origin.admitted_ms &&
+        replaced->origin.admitted_ms <= now.wall_ms) {
         v.origin.admitted_ms = replaced->origin.admitted_ms;
-        v.origin.connection_hash = replaced->origin.connection_hash;
+        v.origin.producer_hash = replaced->origin.producer_hash;
     }
     return v;
 }

@@ -6,10 +6,9 @@
  *   - Records of one partition are ordered by their offsets. A record in its key's
  * present partition is the newest. Other records, and restored ones, go by their
  * timestamps.
- *   - A will is as old as the time when its connection was last known to be alive. It is
- *     compared with the time when another client's message was admitted, by the
- *     coordinator's clock. Wills and a bridge's copies have no such time, and keep
- *     that of the message which they replace.
+ *   - A client's message or will is as old as the time when its connection was last known
+ *     to be alive, by the coordinator's clock. A will is dropped if another session has
+ *     retained a later message. Other wills and a bridge's copies do not count.
  *
  * The table has the versions that are applied. This file adds those that are admitted or
  * read but not applied yet, and recent removals. Only a coordinator has them. */

@@ -148,7 +148,7 @@ void mqtt_retained_to_wire(const struct mqtt_retained *m, Leat__MqttMessage *out
     out->offset = m->version.offset;
     out->timestamp_ms = m->version.timestamp_ms;
     out->admitted_ms = m->version.origin.admitted_ms;
-    out->connection_hash = m->version.origin.connection_hash;
+    out->producer_hash = m->version.origin.producer_hash;
     out->client_hash = m->version.origin.client_hash;
 }
 
@@ -235,7 +235,7 @@ static void table_put_retained(struct mqtt_retained_topic *t, const Leat__MqttMe
         &(struct retained_version){m->partition,
                                    m->offset,
                                    m->timestamp_ms,
-                                   {m->admitted_ms, m->connection_hash, m->client_hash}});
+                                   {m->admitted_ms, m->producer_hash, m->client_hash}});
     table_count_retained(t, t->messages[at], 1);
 }
 

@@ -26,11 +26,12 @@ struct mqtt_session {
     } settled; /* by it */
 };
 
-/* Who published a retained message, and when. */
 struct mqtt_origin {
-    int64_t admitted_ms; /* wall, of the coordinator; 0: unknown */
-    uint32_t connection_hash;
-    uint32_t client_hash; /* of the user and the client id; 0: unknown */
+    /* The latest known time of a message with this name (wall, of the coordinator; 0:
+     * none), and its producer. */
+    int64_t admitted_ms;
+    uint32_t producer_hash;
+    uint32_t client_hash; /* of this message's user and client id; 0: unknown */
 };
 
 /* What orders the messages of one MQTT topic (retained/versions.h). */

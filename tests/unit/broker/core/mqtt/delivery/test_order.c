@@ -113,12 +113,50 @@ START_TEST(retained_messages_come_after_the_backlog_and_before_later_records)
 }
 END_TEST
 
+START_TEST(a_retained_message_is_sent_again_after_the_records_before_it)
+{
+    struct device *d = cluster_subscribe(CONNECT("a", .expiry_s = HOUR_S), "t", 1);
+
+    STORE("t", "1", .qos = 1);
+    STORE("t", "2", .qos = 1, .retain = true);
+    device_subscribe(d, "t", 1, 0);
+    EXPECT(d, "PUBLISH#1 q1 t=1; PUBLISH#2 q1 t=2; SUBACK 1; PUBLISH#3 q1 retain t=2");
+    cluster_drop(d);
+    EXPECT(RESUME(), "CONNACK present; PUBLISH#1 q1 dup t=1; PUBLISH#2 q1 dup t=2; "
+                     "PUBLISH#3 q1 dup retain t=2");
+}
+END_TEST
+
+START_TEST(a_message_that_is_sent_again_is_followed_by_the_newer_state)
+{
+    struct device *d = cluster_subscribe(CONNECT("a", .expiry_s = HOUR_S), "t", 1);
+
+    STORE("t", "1", .qos = 1);
+    STORE("t", "2", .retain = true);
+    STORE("t", "not kept");
+    if (_i)
+        STORE("t", "3", .qos = 1);
+    cluster_drop(d);
+    LOSE(relay_request);
+    EXPECT(d = RESUME(), "CONNACK present");
+    d->is_blocked = true;
+    cluster_lose(NULL);
+    cluster_pass_ms(SAVE_MS);
+    d->is_blocked = false;
+    EXPECT(d, _i ? "PUBLISH#1 q1 dup t=1; PUBLISH#2 q1 dup t=3"
+                 : "PUBLISH#1 q1 dup t=1; PUBLISH t=2");
+}
+END_TEST
+
 void add_tests(TCase *tc)
 {
     tcase_add_checked_fixture(tc, order_setup, cluster_teardown);
     tcase_add_test(tc, a_record_shows_the_lowest_partition_count_that_maps_its_key);
     tcase_add_loop_test(tc, a_backlog_keeps_its_order_when_partitions_are_added, 0, 2);
     tcase_add_test(tc, a_key_that_moves_between_old_partitions_keeps_its_order);
+    tcase_add_test(tc, a_retained_message_is_sent_again_after_the_records_before_it);
+    tcase_add_loop_test(tc, a_message_that_is_sent_again_is_followed_by_the_newer_state,
+                        0, 2);
     tcase_add_test(tc, a_slow_client_gets_its_queue_before_a_key_that_has_moved);
     tcase_add_test(tc, retained_messages_come_after_the_backlog_and_before_later_records);
 }

@@ -26,6 +26,7 @@ void __wrap_mqtt_match_record(struct mqtt_topic *t, int32_t partition,
 static void scan_setup(void)
 {
     thresholds_set("broker/core/mqtt/delivery/tail.c", "TAIL_FETCH_BYTES", 256);
+    thresholds_set("broker/core/mqtt/shard.c", "MQTT_SLICE_CLIENTS", 2);
     cluster_setup();
 }
 
@@ -63,8 +64,8 @@ START_TEST(sessions_that_return_together_share_one_scan)
         go_offline(i, "command");
         store_telemetry(_i ? 2 : 0);
     }
-    store_telemetry(RECORDS - (_i ? 2 * SESSIONS : 0));
     STORE("command", "x", .qos = 1);
+    store_telemetry(RECORDS - (_i ? 2 * SESSIONS : 0));
     return_together(all, SESSIONS);
     for (size_t i = 0; i < SESSIONS; i++)
         EXPECT(all[i], "PUBLISH#1025 q1 command=x");

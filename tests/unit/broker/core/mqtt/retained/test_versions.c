@@ -223,6 +223,23 @@ START_TEST(a_late_will_stays_outdated_after_the_newer_connection_has_ended)
 }
 END_TEST
 
+START_TEST(a_delayed_message_of_its_own_connection_does_not_renew_a_will)
+{
+    struct device *first =
+        CONNECT("first", .will = "offline", .will_retain = true, .keep_alive_s = 2);
+
+    LOSE(mqtt_retained_request);
+    PUBLISH(first, "will", "delayed", .retain = true);
+    cluster_pass_ms(200);
+    STORE("other", "x");
+    fleet_freeze(fleet, GATEWAY, true);
+    cluster_lose(NULL);
+    connect_online("second", LEADER);
+    fleet_freeze(fleet, GATEWAY, false);
+    expect_state("will=delayed", 3);
+}
+END_TEST
+
 START_TEST(a_will_waits_for_a_message_that_is_being_stored)
 {
     struct device *second = connect_device("second", LEADER);
@@ -276,6 +293,7 @@ void add_tests(TCase *tc)
     tcase_add_test(tc, a_delayed_empty_will_clears_no_newer_message);
     tcase_add_test(tc, a_late_will_without_the_retain_flag_is_dropped_too);
     tcase_add_test(tc, a_will_does_not_outdate_another);
+    tcase_add_test(tc, a_delayed_message_of_its_own_connection_does_not_renew_a_will);
     tcase_add_test(tc, a_late_will_stays_outdated_after_the_newer_connection_has_ended);
     tcase_add_test(tc, a_will_waits_for_a_message_that_is_being_stored);
     tcase_add_test(tc, a_message_waits_for_a_will_that_is_being_stored);
