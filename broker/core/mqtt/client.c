@@ -5,6 +5,7 @@
 #include "broker/core/shard/lease.h"
 #include "broker/core/shard/metrics.h"
 #include "proto/base/check.h"
+#include "proto/base/crc32c.h"
 #include "proto/base/memory.h"
 
 #include <inttypes.h>
@@ -101,6 +102,7 @@ struct mqtt_client *mqtt_client_new(struct node *n, const struct mqtt_client_opt
         .will = connect->has_will ? mqtt_will_new(connect) : NULL,
         .keeps_will = connect->has_will,
         .will_bytes = mqtt_message_bytes(&connect->will),
+        .will_topic_hash = crc32c(0, connect->will.topic.data, connect->will.topic.len),
         .producer.id = -1,
         .session = {.clean_start = connect->clean_start,
                     .asked_expiry_s = connect->session_expiry_s},

@@ -309,6 +309,7 @@ struct mqtt_client {
     struct acl_client who;  /* it owns the texts */
     struct mqtt_will *will; /* until the coordinator has it; or NULL */
     size_t will_bytes;
+    uint32_t will_topic_hash; /* CRC-32C */
     int64_t takeover_ms; /* mono: when another connection asked for its session; or 0 */
     bool keeps_will;
     struct publish_producer producer;

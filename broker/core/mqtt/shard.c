@@ -9,9 +9,11 @@
 #include "proto/base/memory.h"
 #include "proto/base/threshold.h"
 
+#include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 
-enum { TICK_MS = 1000, PAUSE_MS = 3 * TICK_MS };
+enum { TICK_MS = 1000, PAUSE_MS = 3 * TICK_MS, PROBLEM_MS = 10 * 60 * 1000 };
 
 SHARED_THRESHOLD(MQTT_SLICE_CLIENTS, 64, 1);
 
@@ -84,6 +86,40 @@ void mqtt_shard_wake(struct mqtt_shard *s)
     timer_set(s->node, &s->tick, s->ticked_ms + TICK_MS);
 }
 
+struct mqtt_problem {
+    int64_t until_ms;
+    char key[PROBLEM_PLACE]; /* its kind in one byte, then the topic */
+};
+
+void mqtt_note_problem(struct node *n, enum problem_kind kind, const char *topic)
+{
+    struct map *all = &mqtt_shard_of(n)->problems;
+    struct mqtt_problem noted = {0}, *p;
+
+    (void)snprintf(noted.key, sizeof noted.key, "%c%s", kind, topic);
+    if ((p = map_get(all, bytes_of(noted.key))) == NULL) {
+        p = memcpy(must_alloc(sizeof *p), &noted, sizeof noted);
+        CHECK(map_put(all, bytes_of(p->key), p));
+    }
+    p->until_ms = n->now.mono_ms + PROBLEM_MS;
+}
+
+void mqtt_report_problems(struct node *n,
+                          void (*report)(struct node *n, enum problem_kind kind,
+                                         const char *topic, bool is_over))
+{
+    const struct mqtt_problem *p;
+
+    for (size_t i = 0;
+         n->mqtt != NULL && (p = map_next(&n->mqtt->problems, &i)) != NULL;) {
+        const bool is_over = n->now.mono_ms >= p->until_ms;
+
+        report(n, (uint8_t)p->key[0], p->key + 1, is_over);
+        if (is_over)
+            free(map_remove(&n->mqtt->problems, bytes_of(p->key)));
+    }
+}
+
 void mqtt_topics_changed(struct node *n)
 {
     if (n->mqtt != NULL)
@@ -117,12 +153,16 @@ void mqtt_stop(struct node *n)
 void mqtt_release(struct node *n)
 {
     struct mqtt_shard *s = n->mqtt;
+    struct mqtt_problem *problem;
     struct mqtt_client *c;
 
     if (s == NULL)
         return;
     for (size_t i = 0; (c = map_next(&s->clients, &i)) != NULL;)
         mqtt_client_free(c);
+    for (size_t i = 0; (problem = map_next(&s->problems, &i)) != NULL;)
+        free(problem);
+    map_release(&s->problems);
     mqtt_hub_release(s);
     CHECK(s->retained.count == 0 && s->deliveries.count == 0);
     map_release(&s->deliveries);

@@ -5,6 +5,7 @@
 #pragma once
 
 #include "broker/core/mqtt/job.h"
+#include "broker/core/shard/problems.h"
 #include "broker/core/mqtt/delivery/trie.h"
 
 struct mqtt_client;
@@ -35,6 +36,7 @@ struct mqtt_shard {
     struct work sending;
     bool is_sending;
 
+    struct map problems;              /* by kind and topic */
     struct writer output, properties; /* scratch */
     struct timer tick, refresh;
     int64_t ticked_ms, checked_metadata;
@@ -49,7 +51,15 @@ struct mqtt_shard *mqtt_shard_of(struct node *n);
 /* Its tick runs while it has clients. */
 void mqtt_shard_wake(struct mqtt_shard *s);
 
+/* The topic has that problem, until some time after the last call. */
+void mqtt_note_problem(struct node *n, enum problem_kind kind, const char *topic);
+
 /* For the node. */
+
+/* Reports each noted problem, a last time when it is over. */
+void mqtt_report_problems(struct node *n,
+                          void (*report)(struct node *n, enum problem_kind kind,
+                                         const char *topic, bool is_over));
 
 void mqtt_topics_changed(struct node *n);
 /* The broker is about to stop: clients are refused, and those that are there are closed

@@ -10,6 +10,7 @@
 #include "broker/core/records/replica_start.h"
 #include "broker/core/node/inner.h"
 #include "broker/core/node/security_checks.h"
+#include "broker/core/mqtt/shard.h"
 #include "broker/core/settings/config.h"
 #include "broker/core/settings/levels.h"
 #include "broker/core/shard/lease.h"
@@ -212,6 +213,15 @@ static enum settings_state housekeeping_settings_state(const struct node *n)
     return SETTINGS_CURRENT;
 }
 
+static void housekeeping_report_mqtt(struct node *n, enum problem_kind kind,
+                                     const char *topic, bool is_over)
+{
+    if (is_over)
+        problem_end(n, kind, topic);
+    else
+        problem_begin(n, kind, topic, NULL);
+}
+
 static void fire(struct node *n, struct timer *t)
 {
     store_scrub(n->store, scrub_rate(n));
@@ -238,6 +248,7 @@ static void fire(struct node *n, struct timer *t)
             transaction_watch_coordinator(n, (int32_t)i);
             lag_monitor_tick(inner(n)->lag_monitors[i]);
         }
+    mqtt_report_problems(n, housekeeping_report_mqtt);
     look_at_store(n);
     look_at_replicas(n);
     timer_set(n, t, n->now.mono_ms + EVERY_MS);

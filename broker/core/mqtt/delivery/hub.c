@@ -114,8 +114,6 @@ void mqtt_interest_rewind(struct mqtt_interest *in, int32_t partition, int64_t o
         cursor->at.offset = offset;
         cursor->awaited_count = 0;
     }
-    if (offset < cursor->at.older_end)
-        cursor->at.older_end = offset;
 }
 
 void mqtt_interest_set_alarm(struct mqtt_interest *in, int32_t partition, int64_t from)

@@ -36,7 +36,7 @@ struct mqtt_topic {
     int32_t count;
     struct mqtt_topic_partition *partitions;
     LIST_HEAD(, mqtt_interest) interests;
-    struct timer schedule, problem;
+    struct timer schedule;
 };
 
 /* A client's cursors in one topic. */

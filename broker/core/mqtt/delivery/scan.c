@@ -10,14 +10,10 @@
 
 #include "broker/core/mqtt/delivery/served.h"
 #include "broker/core/shard/metrics.h"
-#include "broker/core/shard/problems.h"
 #include "proto/base/check.h"
 #include "proto/base/mark.h"
-#include "proto/base/threshold.h"
 
 #include <inttypes.h>
-
-THRESHOLD(EXPIRED_PROBLEM_MS, 3600000, 1000); /* it lasts after the last loss */
 
 enum { EXPRESS_RATIO = 4 };
 
@@ -65,12 +61,6 @@ static void scan_on_record(struct mqtt_tail *tail, int32_t partition,
     mqtt_match_record(scan_topic_of(tail), partition, b, r);
 }
 
-static void scan_on_problem_over(struct node *n, struct timer *timer)
-{
-    problem_end(n, PROBLEM_MQTT_MESSAGES_EXPIRED,
-                container_of(timer, struct mqtt_topic, problem)->name);
-}
-
 /* A restored topic may begin above 0. */
 static void scan_report_expired(struct mqtt_interest *in, int32_t partition,
                                 int64_t log_start)
@@ -86,8 +76,7 @@ static void scan_report_expired(struct mqtt_interest *in, int32_t partition,
              "the client %.256s may have missed messages: offsets %" PRId64 " to %" PRId64
              " of %s/%d were deleted before it had read them",
              in->client->id, position, log_start - 1, t->name, partition);
-    problem_begin(n, PROBLEM_MQTT_MESSAGES_EXPIRED, t->name, NULL);
-    timer_set(n, &t->problem, n->now.mono_ms + EXPIRED_PROBLEM_MS);
+    mqtt_note_problem(n, PROBLEM_MQTT_MESSAGES_EXPIRED, t->name);
 }
 
 static void scan_pass_deleted(struct mqtt_cursors *all, int64_t log_start)
@@ -100,20 +89,34 @@ static void scan_pass_deleted(struct mqtt_cursors *all, int64_t log_start)
     mqtt_cursors_reset(all, read_place_at(log_start, 0));
 }
 
-/* The records from `at` on are not those that the cursors have passed. */
-static void scan_go_back(struct mqtt_cursors *all, struct read_place at)
+/* Where that place is in the log that the response tells of. */
+static struct read_place scan_rewind_place(const struct mqtt_tail *tail,
+                                           const struct mqtt_advance *a,
+                                           struct read_place at)
 {
-    MARK("MQTT cursors go back to a divergence");
-    mqtt_cursors_reset(all, at);
-    for (uint32_t i = 0; i < all->moving->count; i++) {
+    if (a->verdict == READ_FAILED)
+        return tail->partitions[a->result->partition].at;
+    fetch_rewind(tail->node, tail->topic_id, a->result, false, &at);
+    return at;
+}
+
+static void scan_go_back(struct mqtt_cursors *all, const struct mqtt_tail *tail,
+                         const struct mqtt_advance *a)
+{
+    for (uint32_t i = 0; all->moving != NULL && i < all->moving->count; i++) {
         struct mqtt_interest *in = all->moving->members[i];
         struct mqtt_cursor *cursor = &in->cursors[all->partition];
+        const struct read_place sent =
+            scan_rewind_place(tail, a, mqtt_interest_sent(in, all->partition));
 
-        if (cursor->sent_below > at.offset)
-            cursor->sent_below = at.offset;
-        mqtt_subscriber_cut_starts(in, all->partition, at.offset);
+        MARK("an MQTT cursor goes back to a divergence");
+        if (cursor->sent_below > sent.offset)
+            cursor->sent_below = sent.offset;
+        mqtt_subscriber_cut_starts(in, all->partition, sent.offset);
         mqtt_served_add(in->client);
     }
+    if (all->moving != NULL)
+        mqtt_cursors_reset(all, scan_rewind_place(tail, a, all->moving->at));
 }
 
 /* If the log ends here, an offset beyond it that was known before the fetch is gone. */
@@ -175,7 +178,6 @@ static void scan_on_advanced(struct mqtt_tail *tail, const struct mqtt_advance *
     const struct mqtt_tail_partition *p = &tail->partitions[partition];
     struct mqtt_topic *t = scan_topic_of(tail);
     struct mqtt_cursors *all = &t->partitions[partition].cursors;
-    struct read_place at = all->moving != NULL ? all->moving->at : p->at;
 
     switch (a->verdict) {
     case READ_BATCHES:
@@ -184,12 +186,7 @@ static void scan_on_advanced(struct mqtt_tail *tail, const struct mqtt_advance *
         break;
     case READ_DELETED: scan_pass_deleted(all, p->at.offset); break;
     case READ_DIVERGED:
-    case READ_FAILED:
-        if (a->verdict == READ_DIVERGED)
-            fetch_rewind(tail->node, t->id, a->result, false, &at);
-        if (all->moving != NULL)
-            scan_go_back(all, a->verdict == READ_DIVERGED ? at : p->at);
-        break;
+    case READ_FAILED: scan_go_back(all, tail, a); break;
     }
     if (a->is_too_large)
         scan_refuse_too_large(all);
@@ -316,7 +313,6 @@ void mqtt_scan_init(struct mqtt_topic *t)
                                                 .verbs = &verbs,
                                                 .waits = i == TAIL_LIVE}};
     t->schedule.fire = scan_on_schedule;
-    t->problem.fire = scan_on_problem_over;
 }
 
 void mqtt_scan_release(struct mqtt_topic *t)
@@ -324,5 +320,4 @@ void mqtt_scan_release(struct mqtt_topic *t)
     for (int i = 0; i < TAILS; i++)
         mqtt_tail_release(&t->tails[i].tail);
     timer_stop(t->shard->node, &t->schedule);
-    timer_stop(t->shard->node, &t->problem);
 }

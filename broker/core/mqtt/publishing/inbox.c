@@ -569,6 +569,7 @@ static void inbox_submit(struct mqtt_client *c)
         .client_id = c->id,
         .alive_ms = c->heard_ms,
         .is_bridge = c->subscriber.is_bridge,
+        .will_topic_hash = c->will_topic_hash,
         .producer = c->session.is_local || PLANT(65) ? NULL : &c->producer,
         .is_delivered = !c->session.is_local &&
                         config_number(c->node->o.config, CONFIG_MQTT_SUBSCRIPTIONS),

@@ -152,6 +152,7 @@ static void mqtt_admit_topic(struct topic_publish *t)
     q.client_hash = crc32c(crc32c(0, c->who.principal.data, c->who.principal.len),
                            q.client_id, strlen(q.client_id));
     q.is_bridge = t->store->is_bridge;
+    q.will_topic_hash = t->store->will_topic_hash;
     q.age_ms = c->node->now.mono_ms - t->store->alive_ms;
     q.producer_id = t->store->producer != NULL ? t->store->producer->id : -1;
     q.names = gateway_alloc(c, retained * sizeof *q.names);

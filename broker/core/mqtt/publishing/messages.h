@@ -32,8 +32,9 @@ struct mqtt_store {
     struct publish_producer *producer; /* or NULL */
     const char *client_id;
     bool is_bridge;
-    int64_t alive_ms;  /* mono: when the connection was last known to be alive */
-    bool is_delivered; /* there may be subscribers */
+    uint32_t will_topic_hash; /* of a bridge */
+    int64_t alive_ms;         /* mono: when the connection was last known to be alive */
+    bool is_delivered;        /* there may be subscribers */
     /* Or NULL. Runs when all batches are known, which then wait for mqtt_store_resume. */
     void (*planned)(struct mqtt_store *s);
     void (*then)(struct mqtt_store *s); /* once, perhaps inside mqtt_store_start */

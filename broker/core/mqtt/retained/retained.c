@@ -8,7 +8,7 @@
 #include "broker/core/gateway/offset_lookup.h"
 #include "broker/core/mqtt/retained/versions.h"
 #include "broker/core/records/produce_restore.h"
-#include "broker/core/shard/problems.h"
+#include "broker/core/mqtt/shard.h"
 #include "proto/base/murmur2.h"
 #include "broker/core/mqtt/packets/filter.h"
 #include "broker/core/mqtt/publishing/messages.h"
@@ -31,7 +31,6 @@ THRESHOLD(RETAINED_PAGE_LOOKS, 8192, 2);
 enum {
     WAIT_MS = MQTT_ASK_MS * 3 / 5,
     SWEEP_MS = 30000,
-    FULL_MS = 5 * 60 * 1000, /* the problem lasts after the last message without room */
     OVERDRAFT_BYTES = 8 * 1024 * 1024, /* for other producers */
     /* Parts of mqtt.retained.bytes.max: a reserve beyond it, and the most that a client
      * may hold to use that. */
@@ -47,7 +46,6 @@ struct follower {
     struct mqtt_tail tail;
     bool is_started; /* the tail has its positions */
     struct mqtt_versions versions;
-    int64_t full_until_ms; /* 0: no problem is reported */
 
     struct mqtt_retained **changes; /* that are not in the log yet */
     size_t count, capacity, bytes;
@@ -134,15 +132,7 @@ static void follower_report_full(struct follower *f, struct bytes name,
              "mqtt.retained.bytes.max and memory.limit",
              f->name, client_id != NULL ? "the client " : "another producer",
              client_id != NULL ? client_id : "", (int)name.len, (const char *)name.data);
-    problem_begin(n, PROBLEM_MQTT_RETAINED_FULL, f->name, NULL);
-    f->full_until_ms = n->now.mono_ms + FULL_MS;
-}
-
-static void follower_end_problem(struct follower *f)
-{
-    if (f->full_until_ms != 0)
-        problem_end(f->mc->node, PROBLEM_MQTT_RETAINED_FULL, f->name);
-    f->full_until_ms = 0;
+    mqtt_note_problem(n, PROBLEM_MQTT_RETAINED_FULL, f->name);
 }
 
 static int32_t follower_home(const struct follower *f, struct bytes name)
@@ -640,8 +630,6 @@ void mqtt_retained_tick(struct mqtt_coordinator *mc)
     for (size_t i = 0; (f = map_next(&mc->followers, &i)) != NULL;) {
         follower_refresh(f);
         mqtt_versions_expire(&f->versions, f->applied, now_ms);
-        if (now_ms >= f->full_until_ms)
-            follower_end_problem(f);
         follower_refuse(&f->batch, STATUS_REQUEST_TIMED_OUT, now_ms - WAIT_MS);
         follower_refuse(&f->waiting, STATUS_REQUEST_TIMED_OUT, now_ms - WAIT_MS);
         if (now_ms - f->swept_ms >= SWEEP_MS && follower_is_current(f) && f->count == 0 &&
@@ -665,7 +653,6 @@ void mqtt_retained_stop(struct mqtt_coordinator *mc)
         follower_drop_changes(f, f->count);
         mqtt_tail_release(&f->tail);
         mqtt_versions_release(&f->versions);
-        follower_end_problem(f);
         free((void *)f->changes);
         free(f->ends);
         free(f->name);

@@ -10,12 +10,21 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-THRESHOLD(VERSIONS_MAX, 32 * 1024, 256); /* names */
+THRESHOLD(VERSIONS_MAX, 16 * 1024, 256); /* names */
 
 enum {
     ADMISSION_MS = 10000,        /* others wait so long for a message to be stored */
     REMOVAL_MS = 10 * 60 * 1000, /* a removal is remembered, unless there are many */
     LOGGED_ID_BYTES = 48,
+};
+
+/* Messages of one producer that are about to be stored. */
+struct admission {
+    struct mqtt_origin origin;
+    uint32_t unread; /* of their records */
+    bool is_will;
+    int64_t awaited_until_ms;
+    char client_id[LOGGED_ID_BYTES];
 };
 
 struct name_state {
@@ -25,12 +34,7 @@ struct name_state {
     uint64_t number; /* of its change; 0: there is no version */
     int64_t kept_until_ms;
 
-    /* The latest admission. */
-    struct mqtt_origin origin;
-    bool is_will;
-    uint32_t unread; /* of its records */
-    int64_t awaited_until_ms;
-    char client_id[LOGGED_ID_BYTES];
+    struct admission admissions[2]; /* of a device's old and new connection */
 };
 
 static struct bytes versions_key(const struct siphash *name)
@@ -84,61 +88,87 @@ static uint32_t versions_producer_hash(int64_t producer_id)
 
 /* A time in the future is from a wrong clock, and proves nothing. */
 static bool origin_outdates_will(const struct mqtt_origin *origin,
-                                 const struct mqtt_origin *will, int64_t will_age_ms,
-                                 int64_t wall_ms)
+                                 const struct mqtt_origin *will, int64_t wall_ms)
 {
-    return origin->producer_hash != will->producer_hash && origin->admitted_ms > 0 &&
-           origin->admitted_ms <= wall_ms &&
-           wall_ms - origin->admitted_ms < will_age_ms && !PLANT(100);
+    return origin->producer_hash != will->producer_hash &&
+           origin->admitted_ms > will->admitted_ms && origin->admitted_ms <= wall_ms &&
+           !PLANT(100);
 }
 
-static bool admission_is_awaited(const struct name_state *s, int64_t now_ms)
+/* NULL if no record of that producer is expected. */
+static struct admission *admission_of(struct name_state *s, uint32_t producer_hash)
 {
-    return s != NULL && s->unread > 0 && now_ms < s->awaited_until_ms;
+    for (size_t i = 0; s != NULL && i < 2; i++)
+        if (s->admissions[i].unread > 0 &&
+            s->admissions[i].origin.producer_hash == producer_hash)
+            return &s->admissions[i];
+    return NULL;
 }
 
-static void versions_check_will(const struct mqtt_versions *all,
-                                const struct mqtt_retained_topic *t,
-                                const Leat__MqttRetainedRequest *q,
-                                const struct mqtt_origin *will, struct instant now,
-                                Leat__MqttRetainedResponse *a)
+/* A message waits for another producer's will, and a will for what would outdate it. */
+static bool admission_must_wait(const struct name_state *s,
+                                const struct mqtt_origin *origin, bool is_will,
+                                struct instant now)
 {
-    const struct bytes name = mqtt_bytes(q->will_name);
-    const struct retained_version *latest = versions_latest(all, t, name);
-    const struct name_state *s = versions_find(all, name);
+    for (size_t i = 0; s != NULL && i < 2; i++) {
+        const struct admission *other = &s->admissions[i];
 
-    a->is_will_outdated = latest != NULL && origin_outdates_will(&latest->origin, will,
-                                                                 q->age_ms, now.wall_ms);
-    a->must_wait = !a->is_will_outdated && admission_is_awaited(s, now.mono_ms) &&
-                   origin_outdates_will(&s->origin, will, q->age_ms, now.wall_ms);
+        if (other->unread > 0 && now.mono_ms < other->awaited_until_ms &&
+            other->origin.producer_hash != origin->producer_hash &&
+            (other->is_will ||
+             (is_will && origin_outdates_will(&other->origin, origin, now.wall_ms))))
+            return true;
+    }
+    return false;
+}
+
+/* It takes the place of its producer's earlier one, of a finished one, or of the older
+ * one. */
+static void admission_add(struct name_state *s, struct admission next)
+{
+    struct admission *all = s->admissions,
+                     *place = admission_of(s, next.origin.producer_hash);
+
+    if (place != NULL)
+        next.unread += place->unread;
+    else
+        place = &all[all[0].unread > 0 &&
+                     (all[1].unread == 0 ||
+                      all[1].origin.admitted_ms < all[0].origin.admitted_ms)];
+    *place = next;
 }
 
 void mqtt_versions_admit(struct mqtt_versions *all, const struct mqtt_retained_topic *t,
                          const Leat__MqttRetainedRequest *q, struct instant now,
                          Leat__MqttRetainedResponse *a)
 {
-    const bool is_will = q->will_name.len > 0;
+    const struct bytes will_name = mqtt_bytes(q->will_name);
+    const struct retained_version *latest =
+        will_name.len > 0 ? versions_latest(all, t, will_name) : NULL;
     const struct mqtt_origin origin = {
-        .admitted_ms = is_will || q->is_bridge ? 0 : now.wall_ms - q->age_ms,
-        .producer_hash = versions_producer_hash(q->producer_id),
-        .client_hash = q->client_hash};
-    struct name_state *s;
+        now.wall_ms - q->age_ms, versions_producer_hash(q->producer_id), q->client_hash};
+    struct admission next = {origin, 1, will_name.len > 0,
+                             .awaited_until_ms = now.mono_ms + ADMISSION_MS};
 
-    if (is_will)
-        versions_check_will(all, t, q, &origin, now, a);
-    for (size_t i = 0; !is_will && i < q->n_names; i++) {
-        s = versions_find(all, mqtt_bytes(q->names[i]));
-        a->must_wait |= admission_is_awaited(s, now.mono_ms) && s->is_will &&
-                        s->origin.producer_hash != origin.producer_hash;
-    }
+    a->is_will_outdated =
+        latest != NULL && origin_outdates_will(&latest->origin, &origin, now.wall_ms);
+    if (next.is_will)
+        a->must_wait =
+            !a->is_will_outdated &&
+            admission_must_wait(versions_find(all, will_name), &origin, true, now);
+    for (size_t i = 0; !next.is_will && i < q->n_names; i++)
+        a->must_wait |= admission_must_wait(versions_find(all, mqtt_bytes(q->names[i])),
+                                            &origin, false, now);
+    (void)snprintf(next.client_id, sizeof next.client_id, "%s", q->client_id);
     for (size_t i = 0; !a->must_wait && !a->is_will_outdated && i < q->n_names; i++) {
-        if ((s = versions_add(all, mqtt_bytes(q->names[i]))) == NULL)
-            continue;
-        s->unread = s->origin.producer_hash == origin.producer_hash ? s->unread + 1 : 1;
-        s->origin = origin;
-        s->is_will = is_will;
-        s->awaited_until_ms = now.mono_ms + ADMISSION_MS;
-        (void)snprintf(s->client_id, sizeof s->client_id, "%s", q->client_id);
+        struct name_state *s = versions_add(all, mqtt_bytes(q->names[i]));
+        const bool is_copy =
+            q->is_bridge &&
+            crc32c(0, q->names[i].data, q->names[i].len) != q->will_topic_hash;
+
+        next.origin.admitted_ms = is_copy ? 0 : origin.admitted_ms;
+        if (s != NULL)
+            admission_add(s, next);
     }
 }
 
@@ -148,7 +178,8 @@ struct retained_version mqtt_versions_identify(struct mqtt_versions *all,
                                                const struct record *r, struct instant now,
                                                const char **client_id)
 {
-    struct name_state *s = versions_find(all, r->key);
+    struct admission *admission =
+        admission_of(versions_find(all, r->key), versions_producer_hash(b->producer_id));
     const struct retained_version *replaced;
     struct retained_version v = {
         .partition = partition,
@@ -157,10 +188,10 @@ struct retained_version mqtt_versions_identify(struct mqtt_versions *all,
         .origin.producer_hash = versions_producer_hash(b->producer_id)};
 
     *client_id = NULL;
-    if (s != NULL && s->unread > 0 && s->origin.producer_hash == v.origin.producer_hash) {
-        s->unread--;
-        v.origin = s->origin;
-        *client_id = s->client_id;
+    if (admission != NULL) {
+        admission->unread--;
+        v.origin = admission->origin;
+        *client_id = admission->client_id;
     } else if (!mqtt_record_is_will(r)) {
         v.origin.admitted_ms = v.timestamp_ms;
     }
@@ -207,6 +238,11 @@ bool mqtt_versions_are_many(const struct mqtt_versions *all)
     return all->by_name.count > VERSIONS_MAX / 2;
 }
 
+static bool admission_is_over(const struct admission *a, int64_t now_ms)
+{
+    return a->unread == 0 || a->awaited_until_ms + PUBLISH_TIMEOUT_MS <= now_ms;
+}
+
 void mqtt_versions_expire(struct mqtt_versions *all, uint64_t applied, int64_t now_ms)
 {
     struct name_state *s;
@@ -214,7 +250,8 @@ void mqtt_versions_expire(struct mqtt_versions *all, uint64_t applied, int64_t n
     for (size_t i = 0; (s = map_next(&all->by_name, &i)) != NULL;)
         if (s->number <= applied &&
             (s->kept_until_ms <= now_ms || mqtt_versions_are_many(all)) &&
-            (s->unread == 0 || s->awaited_until_ms + PUBLISH_TIMEOUT_MS <= now_ms))
+            admission_is_over(&s->admissions[0], now_ms) &&
+            admission_is_over(&s->admissions[1], now_ms))
             free(map_remove(&all->by_name, versions_key(&s->name)));
     if (all->by_name.count == 0)
         map_release(&all->by_name);

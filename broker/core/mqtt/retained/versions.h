@@ -8,7 +8,8 @@
  * timestamps.
  *   - A client's message or will is as old as the time when its connection was last known
  *     to be alive, by the coordinator's clock. A will is dropped if another session has
- *     retained a later message. Other wills and a bridge's copies do not count.
+ *     retained a later message. A bridge's messages may be old copies, and count only
+ *     on the MQTT topic of its own will.
  *
  * The table has the versions that are applied. This file adds those that are admitted or
  * read but not applied yet, and recent removals. Only a coordinator has them. */

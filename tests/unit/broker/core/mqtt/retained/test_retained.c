@@ -98,8 +98,9 @@ START_TEST(a_message_without_room_is_stored_and_reported_but_not_retained)
     ck_assert_int_eq(cluster_log_end("mqtt"), 3);
     ASSERT_CONTAINS(fake_wire_logged(fleet_wire(fleet, COORDINATOR)),
                     "the message of the client camera for b");
+    cluster_pass_ms(1000);
     ck_assert(cluster_has_problem(COORDINATOR, PROBLEM_MQTT_RETAINED_FULL));
-    cluster_pass_ms(302000);
+    cluster_pass_ms(601000);
     ck_assert(!cluster_has_problem(COORDINATOR, PROBLEM_MQTT_RETAINED_FULL));
 }
 END_TEST

@@ -67,10 +67,12 @@ START_TEST(a_device_that_returns_with_a_new_id_stays_online_until_it_dies)
 }
 END_TEST
 
+/* The third bridge announces itself. */
 START_TEST(a_will_replaces_an_old_message_that_a_bridge_has_resent)
 {
     struct device *bridge =
-        CONNECT("bridge", .broker = LEADER, .is_bridge = _i == 0, .is_3_1_1 = _i == 0);
+        CONNECT("bridge", .broker = LEADER, .is_bridge = _i == 0, .is_3_1_1 = _i == 0,
+                .will = "gone", .will_topic = _i == 2 ? "will" : "edge");
 
     cluster_subscribe(bridge, "other",
                       _i == 0 ? 0
@@ -78,7 +80,7 @@ START_TEST(a_will_replaces_an_old_message_that_a_bridge_has_resent)
     connect_online("first", GATEWAY);
     drain_gateway();
     publish_online(bridge);
-    expect_state("will=offline", 3);
+    expect_state(_i == 2 ? "will=online" : "will=offline", _i == 2 ? 2 : 3);
 }
 END_TEST
 
@@ -203,14 +205,14 @@ START_TEST(a_late_will_without_the_retain_flag_is_dropped_too)
 }
 END_TEST
 
-START_TEST(a_will_does_not_outdate_another)
+START_TEST(an_older_will_does_not_replace_a_newer_one)
 {
     struct device *second = connect_device("second", LEADER);
 
     connect_device("first", GATEWAY);
     drain_gateway();
     cluster_drop(second);
-    expect_state("will=offline", 2);
+    expect_state("will=offline", 1);
 }
 END_TEST
 
@@ -280,7 +282,7 @@ void add_tests(TCase *tc)
     tcase_add_loop_test(tc, a_will_replaces_the_message_of_its_own_client_id_by_any_clock,
                         0, 6);
     tcase_add_loop_test(tc, a_will_replaces_an_old_message_that_a_bridge_has_resent, 0,
-                        2);
+                        3);
     tcase_add_loop_test(tc, a_late_will_does_not_replace_the_message_of_any_other_client,
                         0, 4);
     tcase_add_loop_test(tc, a_connection_that_times_out_was_last_alive_at_its_last_packet,
@@ -292,7 +294,7 @@ void add_tests(TCase *tc)
     tcase_add_test(tc, the_end_of_a_connection_counts_from_before_it_is_saved);
     tcase_add_test(tc, a_delayed_empty_will_clears_no_newer_message);
     tcase_add_test(tc, a_late_will_without_the_retain_flag_is_dropped_too);
-    tcase_add_test(tc, a_will_does_not_outdate_another);
+    tcase_add_test(tc, an_older_will_does_not_replace_a_newer_one);
     tcase_add_test(tc, a_delayed_message_of_its_own_connection_does_not_renew_a_will);
     tcase_add_test(tc, a_late_will_stays_outdated_after_the_newer_connection_has_ended);
     tcase_add_test(tc, a_will_waits_for_a_message_that_is_being_stored);
