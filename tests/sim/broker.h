@@ -22,6 +22,7 @@ enum { SIM_SHARDS = 4 };
 #define SIM_FIRST_WALL_MS INT64_C(1700000000000)
 
 /* For the names +/1/#, unless they go to swarm_mqtt_topic. */
+#define SIM_MQTT_FIRST_TOPIC  "mqtt"
 #define SIM_MQTT_SECOND_TOPIC "mqtt-1"
 
 enum broker_life { BROKER_DOWN, BROKER_UP, BROKER_PAUSED };

@@ -95,7 +95,7 @@ void sim_broker_configure(struct sim_broker *b)
     if (s->transactions > 0 && s->brief)
         set_number(c, CONFIG_TRANSACTION_ID_EXPIRATION, 1000);
     c->values[CONFIG_SUPER_USERS].text = c->base[CONFIG_SUPER_USERS].text =
-        "User:ANONYMOUS";
+        "User:ANONYMOUS;User:device";
     if (s->guest == GUEST_ACL_IN_FILES)
         set_number(c, CONFIG_ACL, ACL_MODE_ENFORCE);
     if (s->mqtt > 0)

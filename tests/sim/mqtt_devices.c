@@ -1,12 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "tests/sim/mqtt_devices.h"
 
-#include "broker/core/coordinator/internal_topic.h"
-#include "broker/core/metadata/image.h"
 #include "broker/core/mqtt/packets/packet.h"
-#include "broker/core/settings/levels.h"
 #include "proto/base/check.h"
+#include "proto/base/mark.h"
 #include "proto/base/memory.h"
+#include "tests/sim/mqtt_topics.h"
 #include "tests/sim/oracle_mqtt.h"
 
 #include <stdio.h>
@@ -26,41 +25,60 @@ struct outgoing {
     bool is_received; /* PUBREL is sent */
 };
 
-enum filter_state { FILTER_NONE, FILTER_ASKED, FILTER_GRANTED };
+/* What a device keeps for one pair of client id and user. */
+struct device_session {
+    int client;
+    int connections; /* that it has opened */
+    bool has_session;
+    struct outgoing outgoing[WINDOW]; /* in the order in which they were sent */
+    size_t outgoing_count;
+    struct {
+        bool is_asked, is_granted;
+    } filters[DEVICE_FILTERS];
+    bool awaits_release[UINT16_MAX + 1]; /* by packet id */
+};
 
 struct device {
     struct mqtt_devices *all;
     struct prng random;
     int number;
     enum mqtt_version version;
-    bool is_persistent, has_session;
+    bool is_persistent;
     int64_t think_ms, lifetime_steps;
     struct event step;
+
+    /* With `mqtt_fleet`. They have their own stream, so other seeds stay as they are. */
+    struct prng habit_random;
+    bool is_fleet, is_bridge, resubscribes;
+    int will_name;
+    int64_t connections_per_id;
 
     struct mqtt_link *link; /* or NULL */
     int connection;
     bool is_accepted;
     moment heard, pinged, connect_patience;
 
-    struct outgoing outgoing[WINDOW]; /* in the order in which they were sent */
-    size_t outgoing_count;
-    enum filter_state filters[DEVICE_FILTERS];
+    int id_changes, user;
+    bool shares_id; /* both users have used the client id */
+    struct device_session sessions[DEVICE_USERS], *session;
     uint8_t filter_qos[DEVICE_FILTERS];
-    bool awaits_release[UINT16_MAX + 1]; /* by packet id */
 };
 
 struct mqtt_devices {
     struct client client;
     struct town *town;
-    struct sim_broker *brokers;
     struct mqtt_links *links;
     struct mqtt_ledger *ledger;
-    struct ask create;
-    struct event prepare;
-    int created;
+    struct mqtt_topics *topics;
+    int clients; /* pairs of client id and user so far */
     bool has_begun;
     struct device devices[DEVICES_MAX];
 };
+
+static int device_subscriber(const struct device *d)
+{
+    return d->number * DEVICE_USERS + d->user;
+}
 
 /* ---- packets to the broker ---- */
 
@@ -114,12 +132,19 @@ static void device_write_no_properties(const struct device *d, struct writer *w)
         write_u8(w, 0);
 }
 
-static struct mqtt_sent device_draw_message(struct device *d)
+static int device_draw_name(const struct device *d, struct prng *p)
 {
     enum { NAMES = DEVICE_TOPICS * DEVICE_FILTERS };
-    struct mqtt_sent sent = {.device = d->number, .connection = d->connection};
 
-    sent.name = d->number * NAMES + (int)prng_below(&d->random, NAMES);
+    return d->number * NAMES + (int)prng_below(p, NAMES);
+}
+
+static struct mqtt_sent device_draw_message(struct device *d)
+{
+    struct mqtt_sent sent = {
+        .device = d->number, .connection = d->connection, .client = d->session->client};
+
+    sent.name = device_draw_name(d, &d->random);
     sent.qos = (uint8_t)chance_range(&d->random, 1, 2);
     sent.is_retained = chance_one_in(&d->random, 3);
     return sent;
@@ -128,10 +153,12 @@ static struct mqtt_sent device_draw_message(struct device *d)
 static void device_send_connect(struct device *d, const struct mqtt_sent *will)
 {
     enum { CLEAN = 0x02, WILL = 0x04, WILL_QOS = 0x08, WILL_RETAIN = 0x20 };
+    enum { LEVEL_BRIDGE = 0x80 };
     struct writer body = writer_growing();
+    char id[32];
 
     write_string(&body, "MQTT");
-    write_u8(&body, (uint8_t)d->version);
+    write_u8(&body, (uint8_t)(d->version | (d->is_bridge ? LEVEL_BRIDGE : 0)));
     write_u8(&body,
              (uint8_t)((d->is_persistent ? 0 : CLEAN) | WILL | will->qos * WILL_QOS |
                        (will->is_retained ? WILL_RETAIN : 0)));
@@ -143,7 +170,8 @@ static void device_send_connect(struct device *d, const struct mqtt_sent *will)
         write_u8(&body, MQTT_PROPERTY_RECEIVE_MAXIMUM);
         write_u16(&body, (uint16_t)chance_log(&d->random, 4, 100));
     }
-    write_string(&body, (const char[]){'d', (char)('0' + d->number), '\0'});
+    snprintf(id, sizeof id, "d%d", d->number + DEVICES_MAX * d->id_changes);
+    write_string(&body, id);
     device_write_no_properties(d, &body);
     write_name(&body, will->name);
     write_u16(&body, 4);
@@ -155,15 +183,19 @@ static void device_send_publish(struct device *d, struct outgoing *o)
 {
     const bool is_duplicate = o->sent.original > 0;
     struct writer body = writer_growing();
-    int number;
+    int number = o->sent.original;
 
     o->sent.connection = d->connection;
-    number = mqtt_ledger_send(d->all->ledger, o->sent);
+    if (is_duplicate && o->sent.qos == 2)
+        mqtt_ledger_repeat(d->all->ledger, number, d->connection);
+    else
+        number = mqtt_ledger_send(d->all->ledger, o->sent);
     if (!is_duplicate)
         o->sent.original = number;
     note(d->all->town->world, 0, "device publishes", d->number, number, o->id);
     write_name(&body, o->sent.name);
-    write_u16(&body, o->id);
+    if (o->sent.qos > 0)
+        write_u16(&body, o->id);
     device_write_no_properties(d, &body);
     write_u32(&body, (uint32_t)number);
     device_send(d, MQTT_PUBLISH,
@@ -174,7 +206,9 @@ static void device_subscribe(struct device *d, int filter)
 {
     struct writer body = writer_growing();
 
-    d->filters[filter] = FILTER_ASKED;
+    note(d->all->town->world, 0, "device subscribes", d->number, filter, 0);
+    d->session->filters[filter].is_asked = true;
+    mqtt_ledger_ask(d->all->ledger, device_subscriber(d), filter);
     write_u16(&body, (uint16_t)(SUBSCRIBE_ID + filter));
     device_write_no_properties(d, &body);
     write_string(&body, (const char[]){'+', '/', '+', '/', (char)('0' + filter), '\0'});
@@ -184,24 +218,105 @@ static void device_subscribe(struct device *d, int filter)
 
 static struct outgoing *device_find(struct device *d, uint16_t id)
 {
-    for (size_t i = 0; i < d->outgoing_count; i++)
-        if (d->outgoing[i].id == id)
-            return &d->outgoing[i];
+    for (size_t i = 0; i < d->session->outgoing_count; i++)
+        if (d->session->outgoing[i].id == id)
+            return &d->session->outgoing[i];
     return NULL;
 }
 
 /* It takes the lowest free id, so ids are used again as early as they may be. */
-static void device_publish(struct device *d)
+static void device_publish(struct device *d, struct mqtt_sent sent)
 {
-    uint16_t id = 1;
+    struct device_session *s = d->session;
+    struct outgoing o = {.sent = sent, .id = sent.qos > 0};
 
-    if (d->outgoing_count == WINDOW)
+    CHECK(sent.qos == 0 || s->outgoing_count < WINDOW);
+    while (device_find(d, o.id) != NULL)
+        o.id++;
+    device_send_publish(d, &o);
+    if (sent.qos > 0)
+        s->outgoing[s->outgoing_count++] = o;
+}
+
+static void device_publish_any(struct device *d)
+{
+    struct mqtt_sent sent;
+
+    if (d->session->outgoing_count == WINDOW)
         return;
-    while (device_find(d, id) != NULL)
-        id++;
-    d->outgoing[d->outgoing_count] =
-        (struct outgoing){.sent = device_draw_message(d), .id = id};
-    device_send_publish(d, &d->outgoing[d->outgoing_count++]);
+    sent = device_draw_message(d);
+    if (d->is_fleet && sent.is_retained && chance_one_in(&d->habit_random, 3))
+        sent.qos = 0;
+    device_publish(d, sent);
+}
+
+static void device_publish_birth(struct device *d)
+{
+    const int64_t qos_max = d->session->outgoing_count < WINDOW ? 2 : 0;
+
+    device_publish(
+        d, (struct mqtt_sent){.device = d->number,
+                              .connection = d->connection,
+                              .client = d->session->client,
+                              .name = d->will_name,
+                              .qos = (uint8_t)chance_range(&d->habit_random, 0, qos_max),
+                              .is_retained = true});
+}
+
+/* ---- sessions ---- */
+
+static void device_reset_session(struct device *d, int client)
+{
+    memset(d->session, 0, sizeof *d->session);
+    d->session->client = client;
+    mqtt_ledger_new_session(d->all->ledger, device_subscriber(d), client, d->is_bridge);
+}
+
+/* The former user's session stays with the broker, and must be intact at its return. */
+static void device_change_user(struct device *d)
+{
+    mqtt_ledger_set_away(d->all->ledger, device_subscriber(d), true);
+    d->user = (d->user + 1) % DEVICE_USERS;
+    d->session = &d->sessions[d->user];
+    if (d->session->client == 0)
+        device_reset_session(d, ++d->all->clients);
+    mqtt_ledger_set_away(d->all->ledger, device_subscriber(d), false);
+}
+
+static void device_change_id(struct device *d)
+{
+    for (int i = 0; i < DEVICE_USERS; i++)
+        d->sessions[i].client = 0;
+    d->id_changes++;
+    d->shares_id = false;
+    if (chance_one_in(&d->habit_random, 2))
+        device_change_user(d);
+    else
+        device_reset_session(d, ++d->all->clients);
+    note(d->all->town->world, 0, "device changes its client id", d->number, d->user, 0);
+}
+
+/* A device that forgets the ids that it has received answers as before, and only its
+ * program sees a message twice. So those stay, for the check of QoS 2. */
+static void device_lose_state(struct device *d)
+{
+    note(d->all->town->world, 0, "device loses its state", d->number,
+         (int64_t)d->session->outgoing_count, 0);
+    d->session->outgoing_count = 0;
+}
+
+static void device_restart(struct device *d)
+{
+    if (chance_one_in(&d->habit_random, (uint64_t)d->connections_per_id)) {
+        device_change_id(d);
+    } else if (d->all->town->swarm->mqtt_users && chance_one_in(&d->habit_random, 6)) {
+        MARK("an MQTT device changes its user and keeps its client id");
+        device_change_user(d);
+        d->shares_id = true;
+        note(d->all->town->world, 0, "device changes its user", d->number, d->user, 0);
+    } else if (chance_one_in(&d->habit_random, 3)) {
+        device_lose_state(d);
+    }
 }
 
 /* ---- connections ---- */
@@ -227,16 +342,14 @@ static void device_leave(struct device *d, enum ending how)
     mqtt_link_leave(d->link, how == ENDING_SILENCE);
     device_wait(d,
                 chance_log(&d->random, d->is_accepted ? 1 : 50, stays_away ? 8000 : 200));
+    if (d->is_fleet && !d->all->town->resting && chance_one_in(&d->habit_random, 8))
+        device_wait(d, chance_range(&d->habit_random, 500, 4000));
     d->link = NULL;
     d->is_accepted = false;
     for (int i = 0; i < DEVICE_FILTERS; i++)
-        if (d->filters[i] == FILTER_ASKED || !d->is_persistent)
-            d->filters[i] = FILTER_NONE;
-    if (d->is_persistent)
-        return;
-    d->outgoing_count = 0;
-    memset(d->awaits_release, 0, sizeof d->awaits_release);
-    mqtt_ledger_new_session(d->all->ledger, d->number);
+        d->session->filters[i].is_asked = false;
+    if (!d->is_persistent)
+        device_reset_session(d, d->session->client);
 }
 
 /* ---- packets from the broker ---- */
@@ -254,49 +367,77 @@ static void device_skip_properties(const struct device *d, struct reader *r)
         read_bytes(r, read_uvarint(r));
 }
 
+/* A fleet's program does this at each connection, in either order. */
+static void device_announce(struct device *d)
+{
+    const bool subscribes_first = chance_one_in(&d->habit_random, 2);
+
+    if (!subscribes_first)
+        device_publish_birth(d);
+    for (int i = 0; d->resubscribes && i < DEVICE_FILTERS; i++)
+        if (d->session->filters[i].is_granted || chance_one_in(&d->habit_random, 2))
+            device_subscribe(d, i);
+    if (subscribes_first)
+        device_publish_birth(d);
+}
+
+/* The other user's connection may still hold the client id. */
+static bool device_may_be_refused(const struct device *d, uint8_t code)
+{
+    enum { UNAVAILABLE_3_1_1 = 3, NOT_AUTHORIZED_3_1_1 = 5 };
+    const bool is_5 = d->version == MQTT_5;
+
+    return code == (is_5 ? MQTT_UNAVAILABLE : UNAVAILABLE_3_1_1) ||
+           (d->shares_id && code == (is_5 ? MQTT_NOT_AUTHORIZED : NOT_AUTHORIZED_3_1_1));
+}
+
 static void device_on_connack(struct device *d, struct reader *r)
 {
-    enum { UNAVAILABLE_3_1_1 = 3 };
     const bool is_present = read_u8(r) != 0;
     const uint8_t code = read_u8(r);
 
     note(d->all->town->world, 0, "device has CONNACK", d->number, code, is_present);
     if (code != 0) {
-        device_expect(
-            d, code == (d->version == MQTT_5 ? MQTT_UNAVAILABLE : UNAVAILABLE_3_1_1),
-            "it is refused for good");
+        device_expect(d, device_may_be_refused(d, code), "it is refused for good");
         device_leave(d, ENDING_CLOSE);
         return;
     }
-    device_expect(d, is_present || !d->has_session, "its session is lost");
+    device_expect(d, is_present || !d->session->has_session, "its session is lost");
     device_expect(d, !is_present || d->is_persistent, "a clean session is present");
-    d->has_session = d->is_persistent;
+    device_expect(d, !is_present || d->session->connections > 1,
+                  "a session is present for a new client id or user");
+    d->session->has_session = d->is_persistent;
     d->is_accepted = true;
     mqtt_ledger_accept(d->all->ledger, d->connection);
-    for (struct outgoing *o = d->outgoing; o < d->outgoing + d->outgoing_count; o++)
+    for (struct outgoing *o = d->session->outgoing;
+         o < d->session->outgoing + d->session->outgoing_count; o++)
         if (o->is_received)
             device_send_ack(d, MQTT_PUBREL, o->id);
         else
             device_send_publish(d, o);
+    if (d->is_fleet)
+        device_announce(d);
 }
 
 static void device_on_publish(struct device *d, unsigned flags, struct reader *r)
 {
-    struct mqtt_received m = {
-        .device = d->number, .qos = flags >> 1 & 3, .is_retained = flags & 1};
+    struct mqtt_received m = {.subscriber = device_subscriber(d),
+                              .connection = d->connection,
+                              .qos = flags >> 1 & 3,
+                              .is_retained = flags & 1};
     uint16_t id;
 
     m.name = read_bytes(r, read_u16(r));
-    id = read_u16(r);
+    id = m.qos > 0 ? read_u16(r) : 0;
     device_skip_properties(d, r);
     m.payload = read_bytes(r, reader_left(r));
-    device_expect(d, m.qos > 0 && m.name.len == 5,
-                  "a PUBLISH has QoS 0 or an unknown name");
+    device_expect(d, m.name.len == 5, "a PUBLISH has an unknown name");
     m.subscribed_qos = d->filter_qos[(unsigned)(m.name.data[4] - '0') % DEVICE_FILTERS];
-    if (m.qos == 1 || !d->awaits_release[id])
-        mqtt_ledger_receive(d->all->ledger, &m);
-    d->awaits_release[id] |= m.qos == 2;
-    device_send_ack(d, m.qos == 1 ? MQTT_PUBACK : MQTT_PUBREC, id);
+    m.is_duplicate = m.qos == 2 && d->session->awaits_release[id];
+    mqtt_ledger_receive(d->all->ledger, &m);
+    d->session->awaits_release[id] |= m.qos == 2;
+    if (m.qos > 0)
+        device_send_ack(d, m.qos == 1 ? MQTT_PUBACK : MQTT_PUBREC, id);
 }
 
 static void device_on_ack(struct device *d, enum mqtt_type type, struct reader *r)
@@ -315,7 +456,9 @@ static void device_on_ack(struct device *d, enum mqtt_type type, struct reader *
         o->is_received = true;
         device_send_ack(d, MQTT_PUBREL, o->id);
     } else {
-        memmove(o, o + 1, (size_t)(d->outgoing + --d->outgoing_count - o) * sizeof *o);
+        struct device_session *s = d->session;
+
+        memmove(o, o + 1, (size_t)(s->outgoing + --s->outgoing_count - o) * sizeof *o);
     }
 }
 
@@ -328,11 +471,13 @@ static void device_on_suback(struct device *d, struct reader *r)
     code = read_u8(r);
     note(d->all->town->world, 0, "device has SUBACK", d->number, filter, code);
     device_expect(
-        d, filter >= 0 && filter < DEVICE_FILTERS && d->filters[filter] == FILTER_ASKED,
+        d, filter >= 0 && filter < DEVICE_FILTERS && d->session->filters[filter].is_asked,
         "a SUBACK belongs to no SUBSCRIBE");
-    d->filters[filter] = code < MQTT_FAILURE ? FILTER_GRANTED : FILTER_NONE;
+    d->session->filters[filter].is_asked = false;
+    d->session->filters[filter].is_granted |= code < MQTT_FAILURE;
     if (code < MQTT_FAILURE)
-        mqtt_ledger_subscribe(d->all->ledger, d->number, filter);
+        mqtt_ledger_subscribe(d->all->ledger, device_subscriber(d), filter,
+                              d->connection);
 }
 
 static void device_on_packet(struct device *d, const struct mqtt_frame *f)
@@ -350,7 +495,7 @@ static void device_on_packet(struct device *d, const struct mqtt_frame *f)
     case MQTT_PUBCOMP: device_on_ack(d, f->type, &r); break;
     case MQTT_PUBREL:
         id = read_u16(&r);
-        d->awaits_release[id] = false;
+        d->session->awaits_release[id] = false;
         device_send_ack(d, MQTT_PUBCOMP, id);
         break;
     case MQTT_SUBACK: device_on_suback(d, &r); break;
@@ -380,11 +525,11 @@ static void device_on_closed(void *ctx)
     device_leave(ctx, ENDING_CLOSE);
 }
 
-static void device_on_overdue(void *ctx)
+static void device_on_overdue(void *ctx, int connection)
 {
     const struct device *d = ctx;
 
-    mqtt_ledger_excuse_wills(d->all->ledger, d->number);
+    mqtt_ledger_excuse_wills(d->all->ledger, connection);
 }
 
 static void device_on_drained(void *ctx, int connection)
@@ -400,11 +545,18 @@ static void device_connect(struct device *d)
                                                  device_on_overdue, device_on_drained};
     const struct town *t = d->all->town;
     const int broker = (int)chance_range(&d->random, 0, t->swarm->brokers - 1);
-    struct mqtt_sent will = device_draw_message(d);
+    struct mqtt_sent will;
 
+    if (d->is_fleet && !t->resting)
+        device_restart(d);
+    will = device_draw_message(d);
     will.is_will = true;
+    will.is_retained |= d->is_fleet;
+    will.name = d->is_fleet ? d->will_name : will.name;
+    d->session->connections++;
     d->connection = mqtt_ledger_send(d->all->ledger, will);
-    d->link = mqtt_link_open(d->all->links, broker, d->connection, &hooks, d);
+    d->link = mqtt_link_open(d->all->links, broker, d->user, d->connection, &hooks, d);
+    mqtt_ledger_connect(d->all->ledger, d->connection, mqtt_link_lifetime(d->link));
     d->heard = d->pinged = t->world->now;
     d->connect_patience =
         chance_log(&d->random, t->resting ? 3000 : 500, 10000) * MILLISECOND;
@@ -417,13 +569,14 @@ static void device_work(struct device *d)
     const int filter = (int)prng_below(&d->random, DEVICE_FILTERS);
     const bool leaves = chance_one_in(&d->random, (uint64_t)d->lifetime_steps);
 
-    if (d->filters[filter] == FILTER_NONE &&
+    if (!d->session->filters[filter].is_asked &&
+        !d->session->filters[filter].is_granted &&
         chance_one_in(&d->random, d->is_persistent ? 16 : 2))
         device_subscribe(d, filter);
     if (chance_one_in(&d->random, leaves ? 2 : 100))
         mqtt_link_delay(d->link, chance_log(&d->random, 1, 3000) * MILLISECOND);
     for (int64_t i = chance_log(&d->random, 1, 4); i > 0; i--)
-        device_publish(d);
+        device_publish_any(d);
     if (leaves)
         device_leave(d, (enum ending)prng_below(&d->random, ENDINGS));
 }
@@ -450,80 +603,24 @@ static void device_on_step(struct event *e)
 
 /* ---- all devices ---- */
 
-static const char *const topic_names[DEVICE_TOPICS] = {"mqtt", SIM_MQTT_SECOND_TOPIC};
-
-static void devices_prepare_later(struct mqtt_devices *all)
+static void devices_begin(void *ctx)
 {
-    world_set(all->town->world, &all->prepare, all->town->world->now + 100 * MILLISECOND);
+    struct mqtt_devices *all = ctx;
+
+    all->has_begun = true;
+    for (int64_t i = 0; i < all->town->swarm->mqtt; i++)
+        device_wait(&all->devices[i], 1);
 }
 
-static void devices_on_created(struct ask *a)
+static void device_draw_habits(struct device *d)
 {
-    struct mqtt_devices *all = container_of(a, struct mqtt_devices, create);
+    struct prng *p = &d->habit_random;
 
-    all->created += !a->status || a->status == STATUS_TOPIC_EXISTS;
-    devices_prepare_later(all);
-}
-
-static void devices_create_topic(struct mqtt_devices *all)
-{
-    const struct swarm *s = all->town->swarm;
-    Leat__CreateTopicRequest q = LEAT__CREATE_TOPIC_REQUEST__INIT;
-    Leat__ConfigEntry e[3], *list[] = {&e[0], &e[1], &e[2]};
-    char min_in_sync[] = {(char)('0' + s->min_in_sync), '\0'};
-    char *const settings[][2] = {{"min.insync.replicas", min_in_sync},
-                                 {"retention.ms", "-1"},
-                                 {"segment.bytes", "65536"}};
-
-    for (; q.n_config < sizeof e / sizeof e[0]; q.n_config++) {
-        leat__config_entry__init(&e[q.n_config]);
-        e[q.n_config].key = settings[q.n_config][0];
-        e[q.n_config].value = settings[q.n_config][1];
-    }
-    q.config = list;
-    q.name = answer_constant(topic_names[all->created]);
-    q.partitions = (int32_t)chance_range(&all->client.random, 1, 3);
-    q.replication = (int32_t)s->replication;
-    all->create = (struct ask){
-        .api = RPC_CREATE_TOPIC, .timeout_ms = 3000, .done = devices_on_created};
-    net_ask(all->town->net, all->client.party, client_any(&all->client), 0, &all->create,
-            &q.base, (struct bytes){0});
-}
-
-static bool devices_may_begin(const struct mqtt_devices *all)
-{
-    const int shared = swarm_mqtt_topic(all->town->swarm);
-    char name[8] = "";
-
-    if (shared >= 0)
-        topic_name(shared, name);
-    for (int64_t i = 0; i < all->town->swarm->brokers; i++) {
-        const struct sim_broker *b = &all->brokers[i];
-        const struct image *image =
-            b->life == BROKER_UP ? node_image(b->shards[0].node) : NULL;
-
-        if (image == NULL || image->level < LEVEL_OF_MQTT_SESSIONS ||
-            internal_partition_count(&internal_groups, image) <= 1 ||
-            image_topic(image, bytes_of(shared >= 0 ? name : SIM_MQTT_SECOND_TOPIC)) ==
-                NULL)
-            return false;
-    }
-    return !all->town->resting;
-}
-
-static void devices_prepare(struct event *e)
-{
-    struct mqtt_devices *all = container_of(e, struct mqtt_devices, prepare);
-
-    if (all->created < DEVICE_TOPICS) {
-        devices_create_topic(all);
-    } else if (!devices_may_begin(all)) {
-        devices_prepare_later(all);
-    } else {
-        all->has_begun = true;
-        for (int64_t i = 0; i < all->town->swarm->mqtt; i++)
-            device_wait(&all->devices[i], 1);
-    }
+    d->will_name = device_draw_name(d, p);
+    d->resubscribes = !chance_one_in(p, 3);
+    d->is_bridge = d->number > 1 && d->is_persistent && chance_one_in(p, 2);
+    d->version = d->is_bridge ? MQTT_3_1_1 : d->version;
+    d->connections_per_id = d->is_persistent ? chance_log(p, 4, 64) : chance_log(p, 1, 4);
 }
 
 /* The first device is persistent, and the second is not. */
@@ -540,7 +637,12 @@ static void device_init(struct device *d, struct mqtt_devices *all, int number,
     for (int i = 0; i < DEVICE_FILTERS; i++)
         d->filter_qos[i] = chance_one_in(&d->random, 3) ? 1 : 2;
     d->step.run = device_on_step;
-    mqtt_ledger_new_session(all->ledger, number);
+    d->habit_random = world_stream(seed, "device habits", number);
+    d->is_fleet = all->town->swarm->mqtt_fleet;
+    if (d->is_fleet)
+        device_draw_habits(d);
+    d->session = &d->sessions[0];
+    device_reset_session(d, ++all->clients);
 }
 
 struct mqtt_devices *mqtt_devices_new(struct town *town, struct sim_broker *brokers,
@@ -550,13 +652,11 @@ struct mqtt_devices *mqtt_devices_new(struct town *town, struct sim_broker *brok
 
     client_init(&all->client, town, number, seed);
     all->town = town;
-    all->brokers = brokers;
     all->links = mqtt_links_new(&all->client, brokers);
     all->ledger = mqtt_ledger_new(town->oracle);
     for (int i = 0; i < town->swarm->mqtt; i++)
         device_init(&all->devices[i], all, i, seed);
-    all->prepare.run = devices_prepare;
-    devices_prepare_later(all);
+    all->topics = mqtt_topics_new(&all->client, brokers, seed, devices_begin, all);
     return all;
 }
 
@@ -569,20 +669,19 @@ static bool device_is_done(const struct device *d, char why[static 200])
 {
     if (!d->is_accepted || !mqtt_link_is_served(d->link))
         return snprintf(why, 200, "L4 device %d is not connected", d->number) < 0;
-    if (d->outgoing_count > 0)
+    if (d->session->outgoing_count > 0)
         return snprintf(why, 200, "L4 device %d: packet %d is not acknowledged",
-                        d->number, d->outgoing[0].sent.original) < 0;
+                        d->number, d->session->outgoing[0].sent.original) < 0;
     for (int i = 0; i < DEVICE_FILTERS; i++)
-        if (d->filters[i] == FILTER_ASKED)
+        if (d->session->filters[i].is_asked)
             return snprintf(why, 200, "L4 device %d gets no SUBACK", d->number) < 0;
     return true;
 }
 
 bool mqtt_devices_are_done(struct mqtt_devices *all, char why[static 200])
 {
-    if (all->created < DEVICE_TOPICS)
-        return snprintf(why, 200, "L4 the MQTT topics cannot be made: %s",
-                        status_name(all->create.status)) < 0;
+    if (!mqtt_topics_are_created(all->topics, why))
+        return false;
     for (int64_t i = 0; all->has_begun && i < all->town->swarm->mqtt; i++)
         if (!device_is_done(&all->devices[i], why))
             return false;

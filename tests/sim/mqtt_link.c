@@ -35,6 +35,8 @@ struct mqtt_link {
     const struct mqtt_link_hooks *hooks;
     void *ctx;
     int number;
+    const struct acl_client *who;
+    struct mqtt_lifetime lifetime;
     bool is_left; /* by the device */
     struct stream up, down;
 
@@ -53,7 +55,7 @@ struct mqtt_links {
     struct client *client;
     struct world *world;
     struct sim_broker *brokers;
-    struct acl_client who;
+    struct acl_client users[DEVICE_USERS];
     TAILQ_HEAD(, mqtt_link) served[BROKERS_MAX];
 };
 
@@ -176,6 +178,7 @@ static void host_connected(void *ctx, bool is_accepted)
 
     CHECK(l->is_connecting);
     l->is_connecting = false;
+    l->lifetime.last_input = l->all->world->now;
     sim_broker_wake(l->broker);
 }
 
@@ -218,6 +221,7 @@ static void host_close(void *ctx, const char *why)
     struct mqtt_link *l = ctx;
 
     host_log(l, why);
+    l->lifetime.has_timed_out |= why != NULL && strstr(why, "keep-alive") != NULL;
     l->is_closing = true;
     sim_broker_wake(l->broker);
 }
@@ -248,7 +252,7 @@ static struct request *host_new_call(void *ctx)
     call->link->calls++;
     call->request.client_id = "device";
     call->request.host = "10.0.0.9:9";
-    call->request.who = &call->link->all->who;
+    call->request.who = call->link->who;
     call->request.peer = -1;
     return &call->request;
 }
@@ -297,6 +301,7 @@ static void link_take(struct mqtt_link *l, const struct segment *g, struct insta
 
     CHECK(mqtt_read_frame((struct bytes){g->data, g->len}, &frame) &&
           frame.bytes == g->len);
+    l->lifetime.last_input = l->all->world->now;
     if (l->client != NULL) {
         mqtt_client_take(l->client, &frame, g->data);
         return;
@@ -305,8 +310,7 @@ static void link_take(struct mqtt_link *l, const struct segment *g, struct insta
     l->is_connecting = true;
     l->began_ms = now.mono_ms;
     l->client = mqtt_client_new(
-        l->node,
-        &(struct mqtt_client_options){&host, l, &connect, &l->all->who, "10.0.0.9:9"});
+        l->node, &(struct mqtt_client_options){&host, l, &connect, l->who, "10.0.0.9:9"});
 }
 
 /* CONNECT precedes the login, so it never waits. */
@@ -350,11 +354,22 @@ static void link_remove(struct mqtt_link *l)
     TAILQ_REMOVE(&l->all->served[l->broker->number], l, link);
 }
 
+static void link_update_lifetime(struct mqtt_link *l, struct instant now)
+{
+    if (l->is_connecting)
+        l->lifetime.connect_age_ms = now.mono_ms - l->began_ms;
+    if (!l->is_closed || l->is_connecting)
+        l->lifetime.last_served = l->all->world->now;
+    if (!l->is_closed && l->client != NULL && mqtt_client_is_open(l->client))
+        l->lifetime.last_open = l->all->world->now;
+}
+
 static void link_serve(struct mqtt_link *l, struct instant now)
 {
     node_clock(l->node, now);
-    if (l->is_connecting && now.mono_ms - l->began_ms >= OVERDUE_MS)
-        l->hooks->overdue(l->ctx);
+    link_update_lifetime(l, now);
+    if (l->is_connecting && l->lifetime.connect_age_ms >= OVERDUE_MS)
+        l->hooks->overdue(l->ctx, l->number);
     if (l->broker->leaving || lease_must_redirect(l->node))
         l->hooks->drained(l->ctx, l->number);
     l->is_closing |= l->broker->stopping;
@@ -409,19 +424,20 @@ void mqtt_links_on_died(struct mqtt_links *all, struct sim_broker *b)
 
 struct mqtt_links *mqtt_links_new(struct client *client, struct sim_broker *brokers)
 {
+    static const char *const users[DEVICE_USERS] = {"User:ANONYMOUS", "User:device"};
     struct mqtt_links *all = must_zalloc(sizeof *all);
 
     all->client = client;
     all->world = client->town->world;
     all->brokers = brokers;
-    all->who =
-        acl_client("User:ANONYMOUS", origin_of_host("10.0.0.9:9"), "User:ANONYMOUS");
+    for (int i = 0; i < DEVICE_USERS; i++)
+        all->users[i] = acl_client(users[i], origin_of_host("10.0.0.9:9"), users[i]);
     for (int i = 0; i < BROKERS_MAX; i++)
         TAILQ_INIT(&all->served[i]);
     return all;
 }
 
-struct mqtt_link *mqtt_link_open(struct mqtt_links *all, int broker, int number,
+struct mqtt_link *mqtt_link_open(struct mqtt_links *all, int broker, int user, int number,
                                  const struct mqtt_link_hooks *hooks, void *ctx)
 {
     struct mqtt_link *l = must_alloc(sizeof *l);
@@ -430,6 +446,8 @@ struct mqtt_link *mqtt_link_open(struct mqtt_links *all, int broker, int number,
                             .hooks = hooks,
                             .ctx = ctx,
                             .number = number,
+                            .who = &all->users[user],
+                            .lifetime = {.broker = broker, .began = all->world->now},
                             .up.arrival.run = link_on_up,
                             .down.arrival.run = link_on_down,
                             .broker = &all->brokers[broker],
@@ -438,6 +456,11 @@ struct mqtt_link *mqtt_link_open(struct mqtt_links *all, int broker, int number,
     STAILQ_INIT(&l->down.moving);
     STAILQ_INIT(&l->input);
     return l;
+}
+
+const struct mqtt_lifetime *mqtt_link_lifetime(const struct mqtt_link *l)
+{
+    return &l->lifetime;
 }
 
 void mqtt_link_send(struct mqtt_link *l, struct bytes packet)

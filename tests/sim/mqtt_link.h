@@ -5,6 +5,7 @@
 #pragma once
 
 #include "tests/sim/client.h"
+#include "tests/sim/oracle_mqtt.h"
 
 struct mqtt_links;
 struct mqtt_link;
@@ -15,7 +16,7 @@ struct mqtt_link_hooks {
     void (*received)(void *ctx, struct bytes packets);
     void (*closed)(void *ctx);
     /* The broker has worked on the CONNECT for so long that it may drop a will. */
-    void (*overdue)(void *ctx);
+    void (*overdue)(void *ctx, int number);
     /* The broker stops in order, or redirects its clients, while it has this connection.
      */
     void (*drained)(void *ctx, int number);
@@ -27,8 +28,9 @@ struct mqtt_links *mqtt_links_new(struct client *client, struct sim_broker *brok
 void mqtt_links_serve(struct mqtt_links *all, struct sim_broker *b, struct instant now);
 void mqtt_links_on_died(struct mqtt_links *all, struct sim_broker *b);
 
-struct mqtt_link *mqtt_link_open(struct mqtt_links *all, int broker, int number,
+struct mqtt_link *mqtt_link_open(struct mqtt_links *all, int broker, int user, int number,
                                  const struct mqtt_link_hooks *hooks, void *ctx);
+const struct mqtt_lifetime *mqtt_link_lifetime(const struct mqtt_link *l);
 /* One whole packet. */
 void mqtt_link_send(struct mqtt_link *l, struct bytes packet);
 /* What is sent from now on arrives that much later. */

@@ -279,7 +279,7 @@ static void add_batch(struct oracle *o, struct sim_partition *p, struct sim_brok
     else if (o->swarm->http && p->topic >= 0)
         keys_note(&e, data);
     if (p->is_mqtt || (p->topic >= 0 && p->topic == swarm_mqtt_topic(o->swarm)))
-        oracle_mqtt_note(&e, data);
+        oracle_mqtt_note(o, p, &e, data);
     if (e.base != history_end(&r->log) && r->log.count > 0 && !p->compacted)
         oracle_violation(o, law(p, "S4"),
                          "%s: on broker %d a batch at %" PRId64 " follows %" PRId64,
@@ -389,7 +389,7 @@ static void oracle_add_committed(struct oracle *o, struct sim_partition *p,
 {
     history_add(&p->committed, e);
     if (e->bytes.len > 0)
-        oracle_mqtt_committed(o, p, e->bytes);
+        oracle_mqtt_committed(o, p, e);
     if (e->kind == ENTRY_PLAIN)
         keys_committed(p, e);
     else if (entry_is_marker(e))
@@ -615,6 +615,8 @@ static void look_at(struct oracle *o, struct sim_broker *b, struct node *n, bool
     struct topic *topic;
 
     oracle_follow_deletions(o, image);
+    if (learned && o->mqtt != NULL)
+        oracle_mqtt_note_partition_counts(o, image);
     for (size_t i = 0; (topic = map_next(&image->by_id, &i)) != NULL;)
         /* Nobody writes to the crowd: there is news of it only with the metadata. */
         for (int32_t j = learned || topic->name[0] != 'c' ? 0 : topic->partition_count;
@@ -650,6 +652,8 @@ static void look_at(struct oracle *o, struct sim_broker *b, struct node *n, bool
 void oracle_turned(struct oracle *o, struct sim_broker *b)
 {
     oracle_note_clock(o, b);
+    if (o->mqtt != NULL)
+        oracle_mqtt_note_broker(o, b);
     oracle_follow_coordinators(o, b);
     for (int64_t i = 0; i < o->swarm->shards; i++) {
         struct node *n = b->shards[i].node;

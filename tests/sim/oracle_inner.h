@@ -239,12 +239,18 @@ void oracle_check_open(struct oracle *o, struct sim_partition *p, const struct n
 void oracle_check_ranges(struct oracle *o, struct sim_partition *p, int broker,
                          const struct partition *local);
 
-/* ---- oracle_mqtt.c ---- */
+/* ---- oracle_mqtt*.c; only if there are devices ---- */
 
 /* Keeps the bytes of a batch that a device has sent. */
-void oracle_mqtt_note(struct entry *e, struct bytes batch);
+void oracle_mqtt_note(struct oracle *o, const struct sim_partition *p, struct entry *e,
+                      struct bytes batch);
 void oracle_mqtt_committed(struct oracle *o, const struct sim_partition *p,
-                           struct bytes batch);
+                           const struct entry *e);
+/* An unclean election has cut the committed history at `from`. */
+void oracle_mqtt_lose(struct oracle *o, const struct sim_partition *in, int64_t from);
+void oracle_mqtt_note_partition_counts(struct oracle *o, const struct image *image);
+/* After each of its turns: its clock, and which brokers it takes for lost. */
+void oracle_mqtt_note_broker(struct oracle *o, const struct sim_broker *b);
 
 /* For a report; valid until the next call. */
 const char *oracle_name(const struct sim_partition *p);

@@ -67,6 +67,8 @@ void oracle_lose(struct oracle *o, struct sim_partition *p, int32_t leader, int3
     history_cut(&p->committed, from);
     count_sequences_again(p);
     forget_promises(o, p, from);
+    if (o->mqtt != NULL)
+        oracle_mqtt_lose(o, p, from);
     for (int i = 0; i < BROKERS_MAX; i++) {
         struct replica *r = &p->replicas[i];
 

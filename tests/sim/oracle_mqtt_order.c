@@ -1,0 +1,121 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Of two records with one name, the one that was committed first is older. After
+ * partitions were added, two records in different partitions have no order if
+ *
+ * - one was placed by a former partition count, and committed after a record of its topic
+ *   that was placed by a later count; or
+ * - their name has returned to a partition that it had left. */
+#include "tests/sim/oracle_mqtt_inner.h"
+
+#include "broker/core/metadata/image.h"
+#include "proto/base/check.h"
+#include "proto/base/mark.h"
+#include "proto/base/murmur2.h"
+
+#include <stdio.h>
+
+/* The name's partition among `count`; -1 if its topic never had that many. */
+static int32_t ledger_partition_of(const struct mqtt_ledger *l, int name, int32_t count)
+{
+    char text[8];
+
+    if (!(l->counts[mqtt_name_topic(name)].known >> count & 1))
+        return -1;
+    mqtt_name_text(name, text);
+    return murmur2_partition(text, strlen(text), count);
+}
+
+void oracle_mqtt_note_partition_counts(struct oracle *o, const struct image *image)
+{
+    const int shared = swarm_mqtt_topic(o->swarm);
+    char second[8] = SIM_MQTT_SECOND_TOPIC;
+    const char *const names[DEVICE_TOPICS] = {SIM_MQTT_FIRST_TOPIC, second};
+
+    if (shared >= 0)
+        snprintf(second, sizeof second, "t%c", '0' + shared);
+    for (int i = 0; i < DEVICE_TOPICS; i++) {
+        const struct topic *t = image_topic(image, bytes_of(names[i]));
+
+        if (t == NULL)
+            continue;
+        CHECK(t->partition_count <= PARTITIONS_MAX);
+        o->mqtt->counts[i].known |= UINT32_C(1) << t->partition_count;
+    }
+}
+
+void ledger_note_mapping(struct mqtt_ledger *l, struct packet *p)
+{
+    struct partition_counts *counts = &l->counts[mqtt_name_topic(p->sent.name)];
+    int32_t count = counts->in_use;
+
+    while (count <= PARTITIONS_MAX &&
+           ledger_partition_of(l, p->sent.name, count) != p->partition->id.partition)
+        count++;
+    p->has_former_mapping = count > PARTITIONS_MAX;
+    if (p->has_former_mapping)
+        MARK("an MQTT message is placed by a former partition count");
+    else
+        counts->in_use = count;
+}
+
+static bool ledger_name_has_returned(const struct mqtt_ledger *l, int name)
+{
+    uint32_t used = 0;
+    int32_t last = -1;
+
+    for (int32_t count = 1; count <= PARTITIONS_MAX; count++) {
+        const int32_t partition = ledger_partition_of(l, name, count);
+
+        if (partition < 0 || partition == last)
+            continue;
+        if (used >> partition & 1)
+            return true;
+        used |= UINT32_C(1) << partition;
+        last = partition;
+    }
+    return false;
+}
+
+bool ledger_is_older(const struct mqtt_ledger *l, int older, int newer)
+{
+    const struct packet *a = &l->packets[older], *b = &l->packets[newer];
+
+    if (a->end == 0 || b->end == 0 || a->rank >= b->rank)
+        return false;
+    CHECK(a->sent.name == b->sent.name);
+    return a->partition == b->partition ||
+           (!a->has_former_mapping && !b->has_former_mapping &&
+            !ledger_name_has_returned(l, a->sent.name));
+}
+
+/* The retained state is in `__groups`, so it outlasts the record of its message. */
+static bool ledger_may_retain_lost_message(const struct mqtt_ledger *l, int newest)
+{
+    const struct packet *kept = &l->packets[newest];
+
+    for (int i = 1; i < l->count; i++) {
+        const struct packet *p = &l->packets[i];
+
+        if (p->sent.name == kept->sent.name && p->sent.is_retained &&
+            packet_may_be_lost(p) &&
+            (p->seen_in != kept->partition || p->seen_epoch >= kept->epoch ||
+             may_be_lost(kept->partition, INT64_MAX, kept->epoch)))
+            return true;
+    }
+    return false;
+}
+
+int ledger_retained_message(const struct mqtt_ledger *l, int name)
+{
+    const int newest = l->newest_retained[name];
+
+    for (int i = l->packets[newest].previous_retained; i > 0;
+         i = l->packets[i].previous_retained)
+        if (!ledger_is_older(l, i, newest))
+            return 0;
+    return newest > 0 && l->oracle->unclean_elections > 0 &&
+                   ledger_may_retain_lost_message(l, newest)
+               ? 0
+               : newest;
+}
