@@ -22,6 +22,7 @@ enum {
 struct outgoing {
     struct mqtt_sent sent;
     uint16_t id;
+    bool is_heartbeat, was_sent;
     bool is_received; /* PUBREL is sent */
 };
 
@@ -43,7 +44,7 @@ struct device {
     struct prng random;
     int number;
     enum mqtt_version version;
-    bool is_persistent;
+    bool is_persistent, sends_heartbeats;
     int64_t think_ms, lifetime_steps;
     struct event step;
 
@@ -179,9 +180,23 @@ static void device_send_connect(struct device *d, const struct mqtt_sent *will)
     device_send(d, MQTT_CONNECT, 0, &body);
 }
 
-static void device_send_publish(struct device *d, struct outgoing *o)
+static void device_send_heartbeat(struct device *d, struct outgoing *o)
 {
-    const bool is_duplicate = o->sent.original > 0;
+    struct writer body = writer_growing();
+
+    if (!o->was_sent)
+        mqtt_ledger_send_heartbeat(d->all->ledger);
+    note(d->all->town->world, 0, "device sends a heartbeat", d->number, o->was_sent,
+         o->id);
+    write_string(&body, MQTT_HEARTBEAT_NAME);
+    write_u16(&body, o->id);
+    device_write_no_properties(d, &body);
+    device_send(d, MQTT_PUBLISH, o->was_sent * 8U + o->sent.qos * 2U, &body);
+}
+
+static void device_send_numbered(struct device *d, struct outgoing *o)
+{
+    const bool is_duplicate = o->was_sent;
     struct writer body = writer_growing();
     int number = o->sent.original;
 
@@ -200,6 +215,15 @@ static void device_send_publish(struct device *d, struct outgoing *o)
     write_u32(&body, (uint32_t)number);
     device_send(d, MQTT_PUBLISH,
                 is_duplicate * 8U + o->sent.qos * 2U + o->sent.is_retained, &body);
+}
+
+static void device_send_publish(struct device *d, struct outgoing *o)
+{
+    if (o->is_heartbeat)
+        device_send_heartbeat(d, o);
+    else
+        device_send_numbered(d, o);
+    o->was_sent = true;
 }
 
 static void device_subscribe(struct device *d, int filter)
@@ -225,16 +249,16 @@ static struct outgoing *device_find(struct device *d, uint16_t id)
 }
 
 /* It takes the lowest free id, so ids are used again as early as they may be. */
-static void device_publish(struct device *d, struct mqtt_sent sent)
+static void device_publish(struct device *d, struct outgoing o)
 {
     struct device_session *s = d->session;
-    struct outgoing o = {.sent = sent, .id = sent.qos > 0};
 
-    CHECK(sent.qos == 0 || s->outgoing_count < WINDOW);
+    CHECK(o.sent.qos == 0 || s->outgoing_count < WINDOW);
+    o.id = o.sent.qos > 0;
     while (device_find(d, o.id) != NULL)
         o.id++;
     device_send_publish(d, &o);
-    if (sent.qos > 0)
+    if (o.sent.qos > 0)
         s->outgoing[s->outgoing_count++] = o;
 }
 
@@ -247,20 +271,22 @@ static void device_publish_any(struct device *d)
     sent = device_draw_message(d);
     if (d->is_fleet && sent.is_retained && chance_one_in(&d->habit_random, 3))
         sent.qos = 0;
-    device_publish(d, sent);
+    device_publish(
+        d, (struct outgoing){.sent = sent,
+                             .is_heartbeat = d->sends_heartbeats && sent.qos == 2});
 }
 
 static void device_publish_birth(struct device *d)
 {
     const int64_t qos_max = d->session->outgoing_count < WINDOW ? 2 : 0;
 
-    device_publish(
-        d, (struct mqtt_sent){.device = d->number,
-                              .connection = d->connection,
-                              .client = d->session->client,
-                              .name = d->will_name,
-                              .qos = (uint8_t)chance_range(&d->habit_random, 0, qos_max),
-                              .is_retained = true});
+    device_publish(d, (struct outgoing){.sent = {.device = d->number,
+                                                 .connection = d->connection,
+                                                 .client = d->session->client,
+                                                 .name = d->will_name,
+                                                 .qos = (uint8_t)chance_range(
+                                                     &d->habit_random, 0, qos_max),
+                                                 .is_retained = true}});
 }
 
 /* ---- sessions ---- */
@@ -450,7 +476,9 @@ static void device_on_ack(struct device *d, enum mqtt_type type, struct reader *
                                         : o->is_received ? MQTT_PUBCOMP
                                                          : MQTT_PUBREC),
                   "an acknowledgement belongs to no message");
-    if (type != MQTT_PUBCOMP && !is_refused)
+    if (type == MQTT_PUBREC && !is_refused && o->is_heartbeat)
+        mqtt_ledger_acknowledge_heartbeat(d->all->ledger);
+    else if (type != MQTT_PUBCOMP && !is_refused)
         mqtt_ledger_acknowledge(d->all->ledger, o->sent.original);
     if (type == MQTT_PUBREC && !is_refused) {
         o->is_received = true;
@@ -639,6 +667,9 @@ static void device_init(struct device *d, struct mqtt_devices *all, int number,
     d->step.run = device_on_step;
     d->habit_random = world_stream(seed, "device habits", number);
     d->is_fleet = all->town->swarm->mqtt_fleet;
+    /* After a loss of state, the same content under an open id is a duplicate. */
+    d->sends_heartbeats =
+        all->town->swarm->mqtt_heartbeats && d->is_persistent && !d->is_fleet;
     if (d->is_fleet)
         device_draw_habits(d);
     d->session = &d->sessions[0];

@@ -145,6 +145,18 @@ static void ledger_store(struct mqtt_ledger *l, const struct sim_partition *in,
         ledger_check_stored_will(l, number);
 }
 
+static bool record_is_heartbeat(const struct record *r)
+{
+    return bytes_equal(r->key, bytes_of(MQTT_HEARTBEAT_NAME));
+}
+
+static void ledger_store_heartbeat(struct mqtt_ledger *l)
+{
+    if (++l->heartbeats.stored > l->heartbeats.sent)
+        oracle_violation(l->oracle, "Q2", "%d heartbeats are sent, and %d stored",
+                         l->heartbeats.sent, l->heartbeats.stored);
+}
+
 static void ledger_note_copy(struct mqtt_ledger *l, const struct sim_partition *in,
                              int32_t epoch, const struct record *r)
 {
@@ -173,7 +185,8 @@ void oracle_mqtt_note(struct oracle *o, const struct sim_partition *p, struct en
         if (e->bytes.len == 0)
             e->bytes = (struct bytes){
                 memcpy(must_alloc(batch.len), batch.data, batch.len), batch.len};
-        ledger_note_copy(o->mqtt, p, e->epoch, &r);
+        if (!record_is_heartbeat(&r))
+            ledger_note_copy(o->mqtt, p, e->epoch, &r);
     }
     iterate_end(&it);
 }
@@ -186,7 +199,10 @@ void oracle_mqtt_committed(struct oracle *o, const struct sim_partition *p,
 
     CHECK(!iterate_begin(&it, e->bytes, e->bytes.len));
     while (iterate_next(&it, &r) == STATUS_OK)
-        ledger_store(o->mqtt, p, e->epoch, &r);
+        if (record_is_heartbeat(&r))
+            ledger_store_heartbeat(o->mqtt);
+        else
+            ledger_store(o->mqtt, p, e->epoch, &r);
     iterate_end(&it);
 }
 
@@ -253,6 +269,16 @@ void mqtt_ledger_acknowledge(struct mqtt_ledger *l, int original)
     l->packets[original].is_acknowledged = true;
 }
 
+void mqtt_ledger_send_heartbeat(struct mqtt_ledger *l)
+{
+    l->heartbeats.sent++;
+}
+
+void mqtt_ledger_acknowledge_heartbeat(struct mqtt_ledger *l)
+{
+    l->heartbeats.acknowledged++;
+}
+
 void mqtt_ledger_connect(struct mqtt_ledger *l, int connection,
                          const struct mqtt_lifetime *lifetime)
 {
@@ -288,6 +314,9 @@ void mqtt_ledger_excuse_wills(struct mqtt_ledger *l, int connection)
 
 bool mqtt_ledger_is_complete(struct mqtt_ledger *l, char why[static 200])
 {
+    if (l->heartbeats.stored < l->heartbeats.acknowledged)
+        return snprintf(why, 200, "Q2 %d heartbeats are acknowledged, and %d stored",
+                        l->heartbeats.acknowledged, l->heartbeats.stored) < 0;
     for (int i = 1; i < l->count; i++)
         if (packet_may_be_lost(&l->packets[i]))
             l->packets[l->packets[i].sent.original].was_lost = true;

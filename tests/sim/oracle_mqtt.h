@@ -41,6 +41,10 @@ struct mqtt_lifetime {
     int64_t connect_age_ms; /* how long the broker has worked on the CONNECT */
 };
 
+/* Heartbeats are QoS 2 messages with this name and no payload. The broker can tell them
+ * apart by their packet ids only, and the ledger counts them. No filter matches them. */
+#define MQTT_HEARTBEAT_NAME "0/0/9"
+
 void mqtt_name_text(int name, char out[static 8]);
 
 struct mqtt_ledger *mqtt_ledger_new(struct oracle *o);
@@ -49,6 +53,8 @@ int mqtt_ledger_send(struct mqtt_ledger *l, struct mqtt_sent sent);
 /* A QoS 2 packet is sent again, on a later connection. */
 void mqtt_ledger_repeat(struct mqtt_ledger *l, int original, int connection);
 void mqtt_ledger_acknowledge(struct mqtt_ledger *l, int original);
+void mqtt_ledger_send_heartbeat(struct mqtt_ledger *l);
+void mqtt_ledger_acknowledge_heartbeat(struct mqtt_ledger *l);
 
 /* `lifetime` stays valid for the rest of the run. */
 void mqtt_ledger_connect(struct mqtt_ledger *l, int connection,

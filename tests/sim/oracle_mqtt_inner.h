@@ -79,6 +79,9 @@ struct mqtt_ledger {
     int count;
     int *stored; /* the committed packets, in the order of their commits */
     size_t stored_count;
+    struct {
+        int sent, acknowledged, stored;
+    } heartbeats;
     bool is_shared_topic_deleted;
     int newest[DEVICE_NAMES], newest_retained[DEVICE_NAMES];
     struct partition_counts counts[DEVICE_TOPICS];
