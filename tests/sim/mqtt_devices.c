@@ -60,7 +60,6 @@ struct device {
     moment heard, pinged, connect_patience;
 
     int id_changes, user;
-    bool shares_id; /* both users have used the client id */
     struct device_session sessions[DEVICE_USERS], *session;
     uint8_t filter_qos[DEVICE_FILTERS];
 };
@@ -314,7 +313,6 @@ static void device_change_id(struct device *d)
     for (int i = 0; i < DEVICE_USERS; i++)
         d->sessions[i].client = 0;
     d->id_changes++;
-    d->shares_id = false;
     if (chance_one_in(&d->habit_random, 2))
         device_change_user(d);
     else
@@ -338,7 +336,6 @@ static void device_restart(struct device *d)
     } else if (d->all->town->swarm->mqtt_users && chance_one_in(&d->habit_random, 6)) {
         MARK("an MQTT device changes its user and keeps its client id");
         device_change_user(d);
-        d->shares_id = true;
         note(d->all->town->world, 0, "device changes its user", d->number, d->user, 0);
     } else if (chance_one_in(&d->habit_random, 3)) {
         device_lose_state(d);
@@ -407,24 +404,17 @@ static void device_announce(struct device *d)
         device_publish_birth(d);
 }
 
-/* The other user's connection may still hold the client id. */
-static bool device_may_be_refused(const struct device *d, uint8_t code)
-{
-    enum { UNAVAILABLE_3_1_1 = 3, NOT_AUTHORIZED_3_1_1 = 5 };
-    const bool is_5 = d->version == MQTT_5;
-
-    return code == (is_5 ? MQTT_UNAVAILABLE : UNAVAILABLE_3_1_1) ||
-           (d->shares_id && code == (is_5 ? MQTT_NOT_AUTHORIZED : NOT_AUTHORIZED_3_1_1));
-}
-
 static void device_on_connack(struct device *d, struct reader *r)
 {
+    enum { UNAVAILABLE_3_1_1 = 3 };
     const bool is_present = read_u8(r) != 0;
     const uint8_t code = read_u8(r);
 
     note(d->all->town->world, 0, "device has CONNACK", d->number, code, is_present);
     if (code != 0) {
-        device_expect(d, device_may_be_refused(d, code), "it is refused for good");
+        device_expect(
+            d, code == (d->version == MQTT_5 ? MQTT_UNAVAILABLE : UNAVAILABLE_3_1_1),
+            "it is refused for good");
         device_leave(d, ENDING_CLOSE);
         return;
     }

@@ -234,6 +234,7 @@ static void swarm_draw_devices(struct swarm *s, uint64_t seed)
     s->mqtt_fleet = !chance_one_in(&p, 4);
     s->mqtt_growth = swarm_maybe(&p, 2, 1, 3);
     s->mqtt_heartbeats = chance_one_in(&p, 2);
+    s->mqtt_users = chance_one_in(&p, 2);
 }
 
 /* No other word depends on it, so volume=0 leaves the rest of a seed as it is. */
