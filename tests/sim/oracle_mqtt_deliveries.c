@@ -225,16 +225,20 @@ void mqtt_ledger_set_away(struct mqtt_ledger *l, int subscriber, bool is_away)
     l->subscribers[subscriber].is_away = is_away;
 }
 
-/* A new subscription reads the retained state: nothing older than that may come. */
+/* A new subscription reads the retained state: nothing older than that may come. An open
+ * transaction in the shared topic keeps later records out of that state. */
 void mqtt_ledger_ask(struct mqtt_ledger *l, int subscriber, int filter)
 {
     struct subscriber *s = &l->subscribers[subscriber];
+    const struct swarm *swarm = l->oracle->swarm;
+    const bool has_transactions = swarm->transactions > 0 && swarm_mqtt_topic(swarm) >= 0;
 
     if (s->filters[filter].was_asked)
         return;
     s->filters[filter].was_asked = true;
     for (int name = filter; name < DEVICE_NAMES; name += DEVICE_FILTERS)
-        s->names[name].of_session.retained = ledger_retained_message(l, name);
+        if (!has_transactions || mqtt_name_topic(name) == 0)
+            s->names[name].of_session.retained = ledger_retained_message(l, name);
 }
 
 void mqtt_ledger_subscribe(struct mqtt_ledger *l, int subscriber, int filter,
