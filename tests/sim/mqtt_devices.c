@@ -706,5 +706,6 @@ bool mqtt_devices_are_done(struct mqtt_devices *all, char why[static 200])
     for (int64_t i = 0; all->has_begun && i < all->town->swarm->mqtt; i++)
         if (!device_is_done(&all->devices[i], why))
             return false;
-    return mqtt_ledger_is_complete(all->ledger, why);
+    return mqtt_links_are_settled(all->links, why) &&
+           mqtt_ledger_is_complete(all->ledger, why);
 }

@@ -420,6 +420,18 @@ void mqtt_links_on_died(struct mqtt_links *all, struct sim_broker *b)
     }
 }
 
+bool mqtt_links_are_settled(const struct mqtt_links *all, char why[static 200])
+{
+    const struct mqtt_link *l;
+
+    for (int i = 0; i < BROKERS_MAX; i++)
+        TAILQ_FOREACH (l, &all->served[i], link)
+            if (l->is_closed)
+                return snprintf(why, 200, "L4 broker %d: MQTT connection %d does not end",
+                                i + 1, l->number) < 0;
+    return true;
+}
+
 /* ---- a device's side ---- */
 
 struct mqtt_links *mqtt_links_new(struct client *client, struct sim_broker *brokers)

@@ -27,6 +27,8 @@ struct mqtt_links *mqtt_links_new(struct client *client, struct sim_broker *brok
 /* For the hooks `serves` and `died` of a broker. */
 void mqtt_links_serve(struct mqtt_links *all, struct sim_broker *b, struct instant now);
 void mqtt_links_on_died(struct mqtt_links *all, struct sim_broker *b);
+/* No broker still works for a connection that it has closed. */
+bool mqtt_links_are_settled(const struct mqtt_links *all, char why[static 200]);
 
 struct mqtt_link *mqtt_link_open(struct mqtt_links *all, int broker, int user, int number,
                                  const struct mqtt_link_hooks *hooks, void *ctx);
