@@ -138,6 +138,8 @@ static bool rest_allows_problem(const struct rest *t, size_t kind)
         [PROBLEM_JOURNAL_FULL] = true,
         [PROBLEM_FILES_SHORT] = s->files > 0,
         [PROBLEM_SETTINGS_DIFFER] = true,
+        [PROBLEM_MQTT_MESSAGES_EXPIRED] =
+            swarm_mqtt_topic(s) >= 0 && s->admins + s->brief > 0,
     };
 
     return allowed[kind];
