@@ -119,8 +119,11 @@ static void ledger_check_age(struct mqtt_ledger *l, const struct receipt *r)
                          "device %d gets %spacket %d in place of the newer %d",
                          r->subscriber / DEVICE_USERS,
                          r->is_retained ? "the retained " : "", r->packet, newer);
-    name->replaced = ledger_find_newer(l, &name->of_session, r);
-    name->replaced_by = r->packet;
+    newer = ledger_find_newer(l, &name->of_session, r);
+    if (newer == 0 || !r->is_duplicate) { /* the program does not get a duplicate */
+        name->replaced = newer;
+        name->replaced_by = r->packet;
+    }
     ledger_update_newest(l, &name->of_session, r->packet);
     ledger_update_newest(l, &name->of_connection, r->packet);
 }
