@@ -118,9 +118,10 @@ void mqtt_interest_rewind(struct mqtt_interest *in, int32_t partition, int64_t o
 
 void mqtt_interest_set_alarm(struct mqtt_interest *in, int32_t partition, int64_t from)
 {
-    const struct mqtt_cursor *cursor = &in->cursors[partition];
+    struct mqtt_cursor *cursor = &in->cursors[partition];
     int64_t offset = mqtt_outbox_next_missing(in->client, in->topic, partition, from);
 
+    cursor->may_diverge = false;
     if (from < cursor->sent_below && cursor->sent_below <= offset)
         offset = cursor->sent_below - 1;
     if (from < cursor->barrier && cursor->barrier <= offset && !cursor->is_barrier_gone)
@@ -155,7 +156,10 @@ void mqtt_interest_resume(struct mqtt_interest *in)
         if (PLANT(68) && in->topic->tails[TAIL_LIVE].tail.partitions[i].is_followed)
             cursor->at = in->topic->tails[TAIL_LIVE].tail.partitions[i].at;
         mqtt_cursor_join(all, in, is_passive);
-        mqtt_interest_set_alarm(in, i, cursor->at.offset);
+        if (cursor->may_diverge)
+            mqtt_cursor_set_alarm(all, in, -1); /* at the first response */
+        else
+            mqtt_interest_set_alarm(in, i, cursor->at.offset);
         if (!is_passive && !mqtt_group_is_live(in->topic, i, cursor->group))
             mqtt_scan_wake(in->topic);
     }

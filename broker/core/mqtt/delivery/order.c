@@ -2,6 +2,7 @@
 #include "broker/core/mqtt/delivery/order.h"
 
 #include "broker/core/mqtt/client_inner.h"
+#include "broker/core/mqtt/sessions/position.h"
 #include "proto/base/check.h"
 #include "proto/base/mark.h"
 #include "proto/base/murmur2.h"
@@ -26,8 +27,9 @@ static bool order_is_at_barrier(const struct mqtt_interest *in, int32_t partitio
 {
     const struct mqtt_cursor *cursor = &in->cursors[partition];
 
-    return cursor->is_barrier_gone ||
-           mqtt_interest_position(in, partition) >= cursor->barrier;
+    return !cursor->may_diverge &&
+           (cursor->is_barrier_gone ||
+            mqtt_interest_position(in, partition) >= cursor->barrier);
 }
 
 bool mqtt_order_holds_record(struct mqtt_interest *in, int32_t partition,
@@ -55,7 +57,8 @@ bool mqtt_order_holds_cursor(const struct mqtt_interest *in, int32_t partition)
     const struct mqtt_cursor *cursor = &in->cursors[partition];
 
     return cursor->awaited_count > 0 ||
-           (order_stops_at_barriers(in) && cursor->at.offset >= cursor->barrier);
+           (order_stops_at_barriers(in) && cursor->at.offset >= cursor->barrier &&
+            !cursor->may_diverge);
 }
 
 bool mqtt_order_has_reached_barriers(const struct mqtt_interest *in)
@@ -72,6 +75,8 @@ void mqtt_order_set_barriers(struct mqtt_interest *in, const Leat__MqttPosition 
         CHECK(in->cursors[i].group == NULL);
         in->cursors[i].barrier = at->offsets[i];
         in->cursors[i].is_barrier_gone = false;
+        in->cursors[i].may_diverge =
+            in->cursors[i].at.epoch < mqtt_position_get(at, (size_t)i).epoch;
     }
     in->located_ms = in->client->node->now.mono_ms;
 }

@@ -113,7 +113,7 @@ static void scan_go_back(struct mqtt_cursors *all, const struct mqtt_tail *tail,
         if (cursor->sent_below > sent.offset)
             cursor->sent_below = sent.offset;
         mqtt_subscriber_cut_starts(in, all->partition, sent.offset);
-        mqtt_served_add(in->client);
+        mqtt_cursor_set_alarm(all, in, -1);
     }
     if (all->moving != NULL)
         mqtt_cursors_reset(all, scan_rewind_place(tail, a, all->moving->at));

@@ -209,6 +209,27 @@ START_TEST(an_offline_session_gets_the_records_that_replace_lost_ones)
 }
 END_TEST
 
+START_TEST(a_session_beyond_a_divergence_gets_the_retained_message_last)
+{
+    struct device *d = cluster_subscribe(CONNECT("a", .expiry_s = HOUR_S), "t", 1);
+
+    STORE("t", "kept");
+    for (int i = 0; i < 3; i++)
+        PUBLISH(d, "other", "lost");
+    cluster_drop(d);
+    lose_last_batch();
+    STORE("t", "1", .qos = 1);
+    STORE("t", "2", .qos = 1, .retain = true);
+    fleet_cut(fleet, GATEWAY, LEADER);
+    EXPECT(d = OPEN("a", .expiry_s = HOUR_S), "CONNACK present");
+    device_subscribe(d, "t", 1, 0);
+    EXPECT(d, "SUBACK 1");
+    fleet_heal(fleet);
+    cluster_pass_ms(MQTT_ASK_MS);
+    EXPECT(d, "PUBLISH#1025 q1 t=1; PUBLISH#1026 q1 t=2; PUBLISH#1027 q1 retain t=2");
+}
+END_TEST
+
 static bool removes_epochs;
 
 struct read_place __real_mqtt_position_get(const Leat__MqttPosition *p, size_t partition);
@@ -350,6 +371,7 @@ void add_tests(TCase *tc)
     tcase_add_test(tc, a_fetch_from_a_former_leader_is_given_up_before_its_timeout);
     tcase_add_loop_test(tc, deleted_records_are_counted_as_skipped, 0, 2);
     tcase_add_test(tc, a_later_record_is_not_sent_in_place_of_a_missing_one);
+    tcase_add_test(tc, a_session_beyond_a_divergence_gets_the_retained_message_last);
     tcase_add_loop_test(tc, an_offline_session_gets_the_records_that_replace_lost_ones, 0,
                         4);
     tcase_add_test(tc, a_position_without_an_epoch_goes_on_at_the_end_of_a_shorter_log);
