@@ -2,7 +2,8 @@
 # SPDX-License-Identifier: Apache-2.0
 """Every interface gives the same records, the same lag and equivalent errors.
 
-Each reader returns the (offset, value) of partition 0 with read_committed, or an error's name."""
+Each reader returns the (offset, value) of partition 0 with read_committed, or an error's name.
+MQTT has no offsets: a session that has been offline since the topic was empty gets the values."""
 import concurrent.futures
 import json
 import pathlib
@@ -15,11 +16,13 @@ import leat_backup
 from leat_build import built, program
 from leat_cluster import ClusterTest
 from leat_gateway import Api
+from leat_mqtt import SUBSCRIPTIONS, Device
 from leat_system import clean_environment, main, until
 from leat_transactions import Client, TransactionalProducer, parse_batches
 from programs import CLIENTS, Missing
 
 DENIED = "TOPIC_AUTHORIZATION_FAILED"
+MQTT = [*SUBSCRIPTIONS, "--mqtt.rules", "#=t"]
 
 
 def run(*command):
@@ -81,7 +84,7 @@ class Interfaces:
             query = f"cursor={response.body['cursor']}"
 
     def read_backup(self, topic, _):
-        done = self.leat("backup", topic, "--no-groups")
+        done = self.leat("backup", topic, "--no-groups", "--no-mqtt")
         if done.returncode != 0:
             return f"exit {done.returncode}"
         partition = leat_backup.decode(done.stdout)[topic].partitions[0]
@@ -98,6 +101,14 @@ class Interfaces:
     def check_records(self, topic, expected):
         names = "libleat", "kafka", "http", "cli", "backup"
         self.test.assertEqual(self.read(names, topic), dict.fromkeys(names, expected))
+        self.check_session("unread", expected)
+
+    def check_session(self, client_id, expected):
+        device = Device(self.test, self.node).open(client_id, keep=True)
+        self.test.assertTrue(device.present)
+        self.test.assertEqual(device.payloads(len(expected)), [v.encode() for _, v in expected])
+        device.ping()
+        device.leave()
 
     def check_group(self, topic, group, lag, expected):
         """The CLI reads last, because it commits."""
@@ -137,13 +148,18 @@ class ConformanceTest(ClusterTest):
         self.node, self.leat, self.all = node, leat, Interfaces(self, node)
         self.api = Api(self, node)
 
+    def subscribe(self, client_id):
+        device = Device(self, self.node).open(client_id, keep=True)
+        self.assertEqual(device.subscribe("#", qos=1), [1])
+        device.leave()
+
     def ask(self, *args, **options):
         done = self.leat(*args, "--timeout", "60s", **options)
         self.assertEqual(done.returncode, 0, done.stderr)
 
     def produce(self, name, count, *flags):
         values = [f"{name}{n}" for n in range(count)]
-        self.ask("produce", "t", *flags, input="\n".join(values))
+        self.ask("produce", "t", "-k", "k", *flags, input="\n".join(values))
         return values
 
     def commit(self, offset):
@@ -154,25 +170,26 @@ class ConformanceTest(ClusterTest):
 class OneBroker(ConformanceTest):
     def setUp(self):
         super().setUp()
-        node = self.broker(args=["--group.lag.warning.ms", "1s"])
+        node = self.broker(args=["--group.lag.warning.ms", "1s", *MQTT])
         self.begin(node, node.leat)
         self.api.create("t")
+        self.subscribe("unread")
 
     def test_aborted_records_and_an_open_transaction(self):
         with Client(self.node.address) as client:
             a, b = (TransactionalProducer(client, name) for name in "ab")
-            a.send("t", (None, b"aborted"))
-            expected = [(b.send("t", (None, b"committed")), "committed")]
+            a.send("t", (b"k", b"aborted"))
+            expected = [(b.send("t", (b"k", b"committed")), "committed")]
             a.abort()
-            expected.append((a.send("t", (None, b"next")), "next"))
+            expected.append((a.send("t", (b"k", b"next")), "next"))
             b.commit()
             a.commit()
             for _ in range(10):  # more than a page
-                b.send("t", (None, b"aborted"))
+                b.send("t", (b"k", b"aborted"))
             b.abort()
-            expected.append((a.send("t", (None, b"last")), "last"))
+            expected.append((a.send("t", (b"k", b"last")), "last"))
             a.commit()
-            end = b.send("t", (None, b"open")) + 1
+            end = b.send("t", (b"k", b"open")) + 1
         self.all.check_records("t", expected)
         self.commit(2)
         self.all.check_group("t", "g", end - 2, expected[1:])
@@ -253,6 +270,7 @@ class OneBroker(ConformanceTest):
         self.assertEqual(self.all.read(("libleat", "kafka", "http", "cli", "backup"), "t"),
                          {"libleat": DENIED, "kafka": DENIED, "http": f"403 {DENIED}",
                           "cli": "exit 4", "backup": "exit 4"})
+        self.assertEqual(Device(self, self.node).open().subscribe("#"), [0x87])
 
 
 class ThreeBrokers(ConformanceTest):
@@ -260,18 +278,21 @@ class ThreeBrokers(ConformanceTest):
 
     def setUp(self):
         super().setUp()
-        self.c = self.cluster(3, args=["--http.allow.anonymous", "true"])
+        self.c = self.cluster(3, args=["--http.allow.anonymous", "true", *MQTT,
+                                       "--mqtt.listen", "0.0.0.0:0"])
         self.c.create("t", 1, 2, **{"min.insync.replicas": "1"})
         self.c.ask("partition", "move", "t/0", "--to", "2,3", "-y")
         self.c.ask("partition", "moves", "--watch")
         self.begin(self.c.node(1), self.c.leat)
+        self.subscribe("unread")
         self.leader = self.c.node(self.c.leaders("t")[0])
         self.follower = self.c.node(5 - self.leader.id)
 
     def test_an_unclean_election(self):
+        self.subscribe("behind")
         shared = self.produce("shared", 10)
         self.follower.stop()
-        self.produce("lost", 10)
+        self.all.check_session("behind", numbered(0, shared + self.produce("lost", 10)))
         self.ask("consume", "t", "-g", "g", "-e")
         self.leader.kill()
         self.follower.start()
@@ -280,6 +301,7 @@ class ThreeBrokers(ConformanceTest):
         new = self.produce("new", 30)
         self.all.check_records("t", numbered(0, shared + new))
         self.all.check_group("t", "g", 20, numbered(10, new))
+        self.all.check_session("behind", numbered(10, new))
 
     def test_a_former_leader(self):
         old = self.produce("old", 10)

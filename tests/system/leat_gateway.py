@@ -22,7 +22,7 @@ Response = collections.namedtuple("Response", "status headers body")
 
 def address_of(broker, listener):
     host, port = broker.event("broker.ready")[listener].rsplit(":", 1)
-    return host, int(port)
+    return broker.address.rsplit(":", 1)[0] if host == "0.0.0.0" else host, int(port)
 
 
 def connect(test, address, context=None):
