@@ -51,6 +51,8 @@ static bool oracle_has_deleted_shared_topic(struct oracle *o)
 
 bool ledger_is_excused(struct mqtt_ledger *l, int name)
 {
+    if (l->has_repeated_will[name])
+        return true;
     if (mqtt_name_topic(name) == 0)
         return false;
     l->is_shared_topic_deleted =
@@ -127,6 +129,8 @@ static void ledger_store(struct mqtt_ledger *l, const struct sim_partition *in,
     struct packet *p = &l->packets[number];
 
     note(l->oracle->world, 0, "packet stored", number, in->id.partition, r->offset);
+    l->has_repeated_will[p->sent.name] |=
+        p->sent.is_will && p->end > 0 && p->partition != in;
     if (ledger_is_excused(l, p->sent.name))
         return;
     if (p->end > 0)

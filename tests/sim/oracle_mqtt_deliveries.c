@@ -81,13 +81,26 @@ static void ledger_check_completeness(struct mqtt_ledger *l, const struct receip
 
 /* ---- Q5 ---- */
 
+static bool ledger_name_has_transactions(const struct mqtt_ledger *l, int name)
+{
+    const struct swarm *swarm = l->oracle->swarm;
+
+    return swarm->transactions > 0 && swarm_mqtt_topic(swarm) >= 0 &&
+           mqtt_name_topic(name) != 0;
+}
+
 /* The message that the receipt replaces although it is newer, or 0. A subscription gets
  * the retained message also if others without RETAIN have followed that. */
 static int ledger_find_newer(const struct mqtt_ledger *l, const struct newest_messages *n,
                              const struct receipt *r)
 {
     const int newest = r->is_retained ? n->retained : n->any;
+    const struct packet *p = &l->packets[newest];
 
+    /* An open transaction holds a former partition back, but not the retained state. */
+    if (newest > 0 && ledger_name_has_transactions(l, p->sent.name) &&
+        p->sent.is_retained && p->partition != l->packets[r->packet].partition)
+        return 0;
     return ledger_is_older(l, r->packet, newest) ? newest : 0;
 }
 
@@ -233,14 +246,12 @@ void mqtt_ledger_set_away(struct mqtt_ledger *l, int subscriber, bool is_away)
 void mqtt_ledger_ask(struct mqtt_ledger *l, int subscriber, int filter)
 {
     struct subscriber *s = &l->subscribers[subscriber];
-    const struct swarm *swarm = l->oracle->swarm;
-    const bool has_transactions = swarm->transactions > 0 && swarm_mqtt_topic(swarm) >= 0;
 
     if (s->filters[filter].was_asked)
         return;
     s->filters[filter].was_asked = true;
     for (int name = filter; name < DEVICE_NAMES; name += DEVICE_FILTERS)
-        if (!has_transactions || mqtt_name_topic(name) == 0)
+        if (!ledger_name_has_transactions(l, name))
             s->names[name].of_session.retained = ledger_retained_message(l, name);
 }
 

@@ -84,6 +84,7 @@ struct mqtt_ledger {
     } heartbeats;
     bool is_shared_topic_deleted;
     int newest[DEVICE_NAMES], newest_retained[DEVICE_NAMES];
+    bool has_repeated_will[DEVICE_NAMES]; /* in another partition */
     struct partition_counts counts[DEVICE_TOPICS];
     moment broker_lost_at[BROKERS_MAX]; /* it was last seen down or fenced */
     struct clock_skew clocks;           /* of all brokers */
