@@ -96,10 +96,14 @@ static int ledger_find_newer(const struct mqtt_ledger *l, const struct newest_me
 {
     const int newest = r->is_retained ? n->retained : n->any;
     const struct packet *p = &l->packets[newest];
+    const int owed_from =
+        l->subscribers[r->subscriber].filters[p->sent.name % DEVICE_FILTERS].owed_from;
 
-    /* An open transaction holds a former partition back, but not the retained state. */
+    /* An open transaction holds a former partition back, but neither the retained state
+     * nor a new subscription's other partitions. */
     if (newest > 0 && ledger_name_has_transactions(l, p->sent.name) &&
-        p->sent.is_retained && p->partition != l->packets[r->packet].partition)
+        (p->sent.is_retained || r->packet < owed_from) &&
+        p->partition != l->packets[r->packet].partition)
         return 0;
     return ledger_is_older(l, r->packet, newest) ? newest : 0;
 }

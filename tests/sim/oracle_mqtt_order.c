@@ -4,8 +4,9 @@
  * partitions were added, two records in different partitions have no order if
  *
  * - one was placed by a former partition count, and committed after a record of its topic
- *   that was placed by a later count; or
- * - their name has returned to a partition that it had left. */
+ *   that was placed by a later count;
+ * - their name has returned to a partition that it had left; or
+ * - both are retained, and closer in time than the brokers' wall clocks differ. */
 #include "tests/sim/oracle_mqtt_inner.h"
 
 #include "broker/core/metadata/image.h"
@@ -80,13 +81,16 @@ static bool ledger_name_has_returned(const struct mqtt_ledger *l, int name)
 bool ledger_is_older(const struct mqtt_ledger *l, int older, int newer)
 {
     const struct packet *a = &l->packets[older], *b = &l->packets[newer];
+    const moment skew = (l->clocks.most_ms - l->clocks.least_ms) * MILLISECOND;
 
     if (a->end == 0 || b->end == 0 || a->rank >= b->rank)
         return false;
     CHECK(a->sent.name == b->sent.name);
     return a->partition == b->partition ||
            (!a->has_former_mapping && !b->has_former_mapping &&
-            !ledger_name_has_returned(l, a->sent.name));
+            !ledger_name_has_returned(l, a->sent.name) &&
+            !(a->sent.is_retained && b->sent.is_retained &&
+              b->sent_at - a->stored_at < skew));
 }
 
 /* The retained state is in `__groups`, so it outlasts the record of its message. */

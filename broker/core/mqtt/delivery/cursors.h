@@ -22,8 +22,7 @@ struct mqtt_cursor {
     int32_t awaited_count;
     int64_t barrier;
     bool is_barrier_gone; /* the log ends before it */
-    bool may_diverge; /* its epoch is older than the barrier's, and no fetch has checked
-                         it */
+    bool may_diverge;     /* so it is not at its barrier before a fetch has checked it */
 
     bool is_backlog; /* it has not been live since the session was resumed */
     bool is_passive; /* it is in a group, but no fetch is begun for it */

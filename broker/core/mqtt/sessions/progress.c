@@ -169,7 +169,7 @@ static void progress_load_position(struct mqtt_interest *in, const Leat__MqttPro
         if (PLANT(103))
             in->cursors[i].at.epoch = 0;
         in->cursors[i].sent_epoch = in->cursors[i].at.epoch;
-        in->cursors[i].is_backlog = true;
+        in->cursors[i].is_backlog = in->cursors[i].may_diverge = true;
     }
 }
 
