@@ -9,6 +9,14 @@
 
 #include <stdio.h>
 
+static bool ledger_name_has_transactions(const struct mqtt_ledger *l, int name)
+{
+    const struct swarm *swarm = l->oracle->swarm;
+
+    return swarm->transactions > 0 && swarm_mqtt_topic(swarm) >= 0 &&
+           mqtt_name_topic(name) != 0;
+}
+
 /* ---- Q3 ---- */
 
 /* An earlier connection may have been sent the message, which QoS 0 does not repeat. */
@@ -47,7 +55,10 @@ static int ledger_find_skipped(const struct mqtt_ledger *l, const struct receipt
     if (r->is_retained || !r->follows_suback)
         return 0;
     for (int i = p->previous; i > 0 && i != newest; i = l->packets[i].previous) {
-        const bool follows_newest = ledger_is_older(l, newest, i);
+        const bool follows_newest =
+            ledger_is_older(l, newest, i) &&
+            (l->packets[newest].partition == l->packets[i].partition ||
+             !ledger_name_has_transactions(l, p->sent.name));
 
         if (l->packets[newest].end > 0 && l->packets[i].rank < l->packets[newest].rank)
             break;
@@ -80,14 +91,6 @@ static void ledger_check_completeness(struct mqtt_ledger *l, const struct receip
 }
 
 /* ---- Q5 ---- */
-
-static bool ledger_name_has_transactions(const struct mqtt_ledger *l, int name)
-{
-    const struct swarm *swarm = l->oracle->swarm;
-
-    return swarm->transactions > 0 && swarm_mqtt_topic(swarm) >= 0 &&
-           mqtt_name_topic(name) != 0;
-}
 
 /* The message that the receipt replaces although it is newer, or 0. A subscription gets
  * the retained message also if others without RETAIN have followed that. */

@@ -113,7 +113,11 @@ static bool ledger_may_retain_lost_message(const struct mqtt_ledger *l, int newe
 int ledger_retained_message(const struct mqtt_ledger *l, int name)
 {
     const int newest = l->newest_retained[name];
+    const struct packet *p = &l->packets[newest];
 
+    /* A trim may have come before the coordinator read it. */
+    if (newest > 0 && p->end <= oracle_deleted_before(l->oracle, p->partition))
+        return 0;
     for (int i = l->packets[newest].previous_retained; i > 0;
          i = l->packets[i].previous_retained)
         if (!ledger_is_older(l, i, newest))
