@@ -183,6 +183,9 @@ static void go_on_starting(struct broker *b)
  * The cluster's feature level may ask for a newer format. Older brokers would take what
  * they do not know for damage, so the identity keeps them away before it is written. */
 
+_Static_assert((int)DATA_DIR_NEWEST == (int)STORE_FORMAT_NEWEST,
+               "identity must be able to name each format of the store");
+
 static void raise_format(struct broker *b)
 {
     unsigned wanted = atomic_load(&b->shards[0].format_wanted);

@@ -132,7 +132,7 @@ size_t store_list_unopened(const struct store *s, struct log_id **ids);
  * written has the store's, as a broker of the release before must be able to go on with
  * it until the cluster was upgraded: then, and once the directory's identity says so
  * durably, the owner raises it. It never goes down. */
-enum { STORE_FORMAT_OLDEST = 1, STORE_FORMAT_NEWEST = 4 };
+enum { STORE_FORMAT_OLDEST = 1, STORE_FORMAT_NEWEST = 5 };
 void store_raise_format(struct store *s, unsigned format);
 
 /* Whether appends are welcome now; if not, why: THROTTLED (segments must catch up: wait)

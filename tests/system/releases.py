@@ -11,7 +11,7 @@ import unittest
 
 from leat_build import PLACES, ROOT
 
-NEWEST_LEVEL = 4  # of this tree
+NEWEST_LEVEL = 5  # of this tree
 
 
 @dataclasses.dataclass(frozen=True)

@@ -42,6 +42,10 @@ static const struct level_row rows[LEVEL_NEWEST + 1] = {
                "clients have sessions, and a connection closes an earlier one with the "
                "same client id",
            .format = 4},
+    [5] = {.brings = "data directories get format 5, which 0.18.0 and older releases "
+                     "cannot open; backups keep MQTT sessions and retained messages, and "
+                     "'leat' 0.18.0 cannot read a backup that has them",
+           .format = 5},
 };
 
 const struct level_row *level_row(int level)

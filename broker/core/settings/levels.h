@@ -17,7 +17,7 @@
 
 #include <stdbool.h>
 
-enum { LEVEL_OLDEST = 1, LEVEL_NEWEST = 4 /* that this build knows */ };
+enum { LEVEL_OLDEST = 1, LEVEL_NEWEST = 5 /* that this build knows */ };
 enum { LEVEL_SECURITY = 2 }; /* users, rules and quotas are metadata */
 
 /* From which level on the metadata have addresses for each listener. */
@@ -54,6 +54,9 @@ enum { LEVEL_OF_MQTT_SESSIONS = 4 };
 /* min.insync.replicas in the controller's configuration raises that of existing topics.
  */
 enum { LEVEL_OF_BROKER_MINIMUM = 4 };
+
+/* Older releases cannot read a backup that has MQTT sessions or retained messages. */
+enum { LEVEL_OF_MQTT_BACKUPS = 5 };
 
 /* How a refusal ends: "... is possible once" */
 #define LEVEL_WAY "all brokers run this release and 'leat cluster upgrade' has been run"

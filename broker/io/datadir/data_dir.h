@@ -9,7 +9,7 @@
 #include "proto/base/uuid.h"
 
 /* Formats that this broker opens. A new directory gets the oldest. */
-enum { DATA_DIR_OLDEST = 1, DATA_DIR_NEWEST = 4 };
+enum { DATA_DIR_OLDEST = 1, DATA_DIR_NEWEST = 5 };
 
 struct data_dir {
     char *path;

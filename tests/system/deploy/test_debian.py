@@ -14,6 +14,7 @@ import leat_machine
 from leat_build import ROOT
 from leat_machine import Machine
 from leat_system import SystemTest, until
+from releases import NEWEST_LEVEL
 
 from data import make_level1
 
@@ -121,7 +122,8 @@ class Packages(SystemTest):
         self.machine.run("systemctl", "start", "leatd")
         self.assertEqual(make_level1.answers(self), told)
         self.leat("cluster", "upgrade", "-y")
-        until(lambda: "version = 4\n" in (data / "identity").read_text(), what="format 4")
+        until(lambda: f"version = {NEWEST_LEVEL}\n" in (data / "identity").read_text(),
+              what="the newest format")
         self.machine.run("systemctl", "restart", "leatd")
         self.assertEqual(make_level1.answers(self), told)
 

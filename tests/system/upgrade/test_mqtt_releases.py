@@ -10,6 +10,7 @@ from releases import FOURTH
 
 RETAINED_WILL = 0x2A  # CONNECT's flags: with QoS 1 and a clean start
 IDENTIFIER = b"\x0b\x07"
+LEVEL_4_CLUSTER = "00000004" + "ab" * 12
 
 
 class FourthRelease(SystemTest):
@@ -115,7 +116,8 @@ class FourthRelease(SystemTest):
 
     def test_the_sessions_of_two_users_with_one_id_survive_a_rollback(self):
         node = self.broker(args=[*SUBSCRIPTIONS, "--listener.mqtt.login", "PLAIN",
-                                 "--listener.mqtt.login.plain.without.tls", "true"])
+                                 "--listener.mqtt.login.plain.without.tls", "true",
+                                 "--cluster.id", LEVEL_4_CLUSTER])
 
         def restart(leatd):
             node.stop()

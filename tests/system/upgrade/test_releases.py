@@ -16,7 +16,7 @@ from leat_gateway import Api
 from leat_secure import Secured
 from leat_system import SystemTest, until
 from releases import FIRST, FOURTH, NEWEST_LEVEL, SECOND, THIRD
-from upgrade.test_upgrade import identity, make_level1
+from upgrade.test_upgrade import identity, make_level1, wait_for_newest_format
 
 
 def crc32c(data):
@@ -195,13 +195,12 @@ class FirstRelease(SystemTest):
         self.assertEqual(journal_versions(broker), {1} if self.release.level < 3 else {2})
         self.switch(broker, old)
         self.assertEqual(make_level1.answers(broker), told)
-        if self.release.level < NEWEST_LEVEL:
-            self.check_level_is_raised(broker, old, told)
+        self.check_level_is_raised(broker, old, told)
 
     def check_level_is_raised(self, broker, old, told):
         self.switch(broker, None)
-        self.assertIn("level 4: ", self.leat(broker, "cluster", "upgrade", "-y"))
-        until(lambda: "version = 4\n" in identity(broker), what="format 4")
+        self.assertIn(f"level {NEWEST_LEVEL}: ", self.leat(broker, "cluster", "upgrade", "-y"))
+        wait_for_newest_format(broker)
         self.switch(broker, None)
         self.assertIn(2, journal_versions(broker))
         self.assertEqual(make_level1.answers(broker), told)
@@ -228,7 +227,7 @@ class FirstRelease(SystemTest):
     def test_its_tool_works_with_either_libleat(self):
         tool = self.release.program("leat")
         broker = self.broker()
-        until(lambda: "version = 4\n" in identity(broker), what="format 4")
+        wait_for_newest_format(broker)
         ours = leat_build.built("client")
         for topic, libraries in (("its", ""), ("ours", ours)):
             env = leat_system.clean_environment(LD_LIBRARY_PATH=libraries, LD_BIND_NOW="1",

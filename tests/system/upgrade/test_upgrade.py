@@ -25,6 +25,10 @@ def identity(broker):
     return (broker.data / "identity").read_text()
 
 
+def wait_for_newest_format(broker):
+    until(lambda: f"version = {NEWEST_LEVEL}\n" in identity(broker), what="the newest format")
+
+
 class Directory(SystemTest):
     def old_directory(self):
         subprocess.run(["tar", "xf", str(make_level1.ARCHIVE)], cwd=self.directory, check=True)
@@ -41,7 +45,8 @@ class Directory(SystemTest):
         broker, told = self.old_directory()
         self.assertEqual(make_level1.answers(broker), told)
         self.assertIn("version = 1\n", identity(broker))
-        self.assertIn("all brokers support level 4", self.leat(broker, "cluster", "status"))
+        self.assertIn(f"all brokers support level {NEWEST_LEVEL}",
+                      self.leat(broker, "cluster", "status"))
 
         plan = self.leat(broker, "cluster", "upgrade", "--dry-run")
         for words in ("level 2: data directories", "level 3: data directories",
@@ -50,9 +55,9 @@ class Directory(SystemTest):
         self.leat(broker, "cluster", "upgrade", code=2)  # nobody is here to ask
         self.assertIn("version = 1\n", identity(broker))
         self.leat(broker, "cluster", "upgrade", "-y")
-        until(lambda: "version = 4\n" in identity(broker), what="format 4")
+        wait_for_newest_format(broker)
         self.leat(broker, "cluster", "upgrade", "-y")  # once more does no harm
-        self.assertIn("feature level 4", self.leat(broker, "cluster", "status"))
+        self.assertIn(f"feature level {NEWEST_LEVEL}", self.leat(broker, "cluster", "status"))
 
         broker.restart()
         self.assertEqual(make_level1.answers(broker), told)
@@ -91,8 +96,8 @@ class Directory(SystemTest):
 
     def test_new_directory_is_of_the_newest_level(self):
         broker = self.broker()
-        until(lambda: "version = 4\n" in identity(broker), what="format 4")
-        self.assertIn("feature level 4", self.leat(broker, "cluster", "status"))
+        wait_for_newest_format(broker)
+        self.assertIn(f"feature level {NEWEST_LEVEL}", self.leat(broker, "cluster", "status"))
 
     def test_new_cluster_leaves_room_for_the_release_before(self):
         folder = pathlib.Path(self.directory) / "formatted"
@@ -101,7 +106,7 @@ class Directory(SystemTest):
         config = folder / "node-1.conf"
         id = next(line for line in config.read_text().splitlines() if line.startswith("cluster.id"))
         broker = self.broker(args=["--cluster.id", id.split()[-1]])
-        self.assertIn("feature level 1; all brokers support level 4",
+        self.assertIn(f"feature level 1; all brokers support level {NEWEST_LEVEL}",
                       self.leat(broker, "cluster", "status"))
         checked = subprocess.run([first_release(), "--config", str(config), "--check"],
                                  capture_output=True, text=True)
@@ -109,7 +114,7 @@ class Directory(SystemTest):
 
     def test_release_before_says_why_it_does_not_open_it(self):
         broker = self.broker()
-        until(lambda: "version = 4\n" in identity(broker), what="format 4")
+        wait_for_newest_format(broker)
         broker.leatd = first_release()
         broker.stop()
         broker.launch()
@@ -188,8 +193,7 @@ class Mixed(ClusterTest):
         self.write_all(three)
         for node in self.all.nodes:
             self.assertIn(f"version = {self.release.level}\n", identity(node))
-        if self.release.level < NEWEST_LEVEL:
-            self.assertIn("broker 3 (version", self.refusal("cluster", "upgrade", "-y"))
+        self.assertIn("broker 3 (version", self.refusal("cluster", "upgrade", "-y"))
         self.change(two, first)
         self.change(one, first)
         for node in self.all.nodes:
@@ -198,11 +202,8 @@ class Mixed(ClusterTest):
 
         self.all.ask("cluster", "upgrade", "-y")
         for node in self.all.nodes:
-            until(lambda: "version = 4\n" in identity(node), what="format 4")
-        if self.release.level < NEWEST_LEVEL:
-            self.old_one_stays_out(three, first)
-        else:
-            self.change(three, first)
+            wait_for_newest_format(node)
+        self.old_one_stays_out(three, first)
 
     def old_one_stays_out(self, node, first):
         """With its directory it does not start, with an empty one it is not let in."""

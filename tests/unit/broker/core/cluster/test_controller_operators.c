@@ -305,7 +305,7 @@ START_TEST(an_upgrade_names_the_broker_that_it_waits_for)
 
     scene_begin(2, begin_at_level_1);
     ASSERT_CONTAINS(scene_ask(0, RPC_UPGRADE_CLUSTER, &q),
-                    "THROTTLED, feature level 4 is not possible yet");
+                    "THROTTLED, feature level 5 is not possible yet");
     ASSERT_CONTAINS(scene_ask(0, RPC_DESCRIBE_CLUSTER, &describe),
                     "broker 2 has not reported yet");
     scene_fence(2);

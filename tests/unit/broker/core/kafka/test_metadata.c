@@ -90,13 +90,13 @@ static const char *upgrade(const char *feature, int16_t level)
 /* Version 2 has no results by feature. */
 START_TEST(failed_upgrade_is_an_error_of_the_whole_response)
 {
-    ck_assert_str_eq(upgrade_in(2, "leat.level", 4, 1), "UpdateFeatures#1: \n");
-    ck_assert_ptr_nonnull(strstr(upgrade_in(2, "leat.level", 5, 1), "#2: error="));
-    ck_assert_ptr_nonnull(strstr(upgrade_in(2, "leat.level", 5, 1), "levels up to 4"));
+    ck_assert_str_eq(upgrade_in(2, "leat.level", 5, 1), "UpdateFeatures#1: \n");
+    ck_assert_ptr_nonnull(strstr(upgrade_in(2, "leat.level", 6, 1), "#2: error="));
+    ck_assert_ptr_nonnull(strstr(upgrade_in(2, "leat.level", 6, 1), "levels up to 5"));
     ck_assert_ptr_nonnull(
         strstr(upgrade_in(2, "leat.level", 0, 1), "cannot be disabled"));
     ck_assert_ptr_nonnull(
-        strstr(upgrade_in(2, "leat.level", 4, 2), "cannot be downgraded"));
+        strstr(upgrade_in(2, "leat.level", 5, 2), "cannot be downgraded"));
 }
 END_TEST
 
@@ -112,13 +112,13 @@ START_TEST(feature_level_is_one_of_kafkas_features)
     ck_assert_uint_eq(a->n_finalized_features, 3);
     ck_assert_str_eq(a->finalized_features[1].name, "group.version");
     ck_assert_str_eq(a->finalized_features[0].name, "leat.level");
-    ck_assert_int_eq(a->finalized_features[0].max, 4);
-    ck_assert_int_eq(a->supported_features[0].max, 4);
+    ck_assert_int_eq(a->finalized_features[0].max, 5);
+    ck_assert_int_eq(a->supported_features[0].max, 5);
     hear();
-    ck_assert_str_eq(upgrade("leat.level", 4),
+    ck_assert_str_eq(upgrade("leat.level", 5),
                      "UpdateFeatures#2: results={name='leat.level'}\n");
     ck_assert_ptr_nonnull(strstr(upgrade("leat.level", 1), "it cannot be lowered"));
-    ck_assert_ptr_nonnull(strstr(upgrade("leat.level", 5), "levels up to 4"));
+    ck_assert_ptr_nonnull(strstr(upgrade("leat.level", 6), "levels up to 5"));
     ck_assert_ptr_nonnull(strstr(upgrade("metadata.version", 7), "only leat.level"));
 }
 END_TEST

@@ -57,7 +57,7 @@ START_TEST(older_release_is_told_why_it_is_not_let_in)
     const char *said = register_process(1, 0);
 
     ck_assert_msg(strstr(said, "broker 2 (version 0.0.9) cannot join: it does not "
-                               "support the cluster's feature level 4") != NULL,
+                               "support the cluster's feature level 5") != NULL,
                   "%s", said);
     ck_assert(!is_in(register_process(1, 2)));
     ck_assert(is_in(register_process(2, LEVEL_NEWEST)));

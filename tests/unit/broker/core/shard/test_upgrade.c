@@ -104,17 +104,19 @@ static const char *describe(void)
 
 START_TEST(level_waits_for_every_broker)
 {
-    expect_words(upgrade(false), "feature level 4 is not possible yet: broker 2 is down");
+    expect_words(upgrade(false), "feature level 5 is not possible yet: broker 2 is down");
     report_level(2);
     expect_words(upgrade(false), "broker 2 (version 0.8.0) does not support it");
     expect_words(describe(), "missing='broker 2 (version 0.8.0)");
     report_level(4);
+    expect_words(upgrade(false), "broker 2 (version 0.8.0) does not support it");
+    report_level(5);
     expect_words(describe(), "level=3 brings='data directories get format 3");
     ck_assert_ptr_null(strstr(describe(), "missing="));
     expect_words(upgrade(true), "level=2");
     ck_assert_int_eq(node->image->level, 2);
-    expect_words(upgrade(false), "level=4");
-    ck_assert_int_eq(node->image->level, 4);
+    expect_words(upgrade(false), "level=5");
+    ck_assert_int_eq(node->image->level, 5);
 }
 END_TEST
 
@@ -129,7 +131,7 @@ START_TEST(active_broker_that_has_not_reported_is_waited_for)
     ck_assert(image_is_active(node->image, 2));
     expect_words(
         upgrade(false),
-        "THROTTLED, feature level 4 is not possible yet: broker 2 has not reported");
+        "THROTTLED, feature level 5 is not possible yet: broker 2 has not reported");
     ck_assert_int_eq(node->image->level, 2);
 }
 END_TEST
@@ -146,7 +148,7 @@ START_TEST(levels_are_described_completely_or_not_at_all)
         arena_init(&r.arena, limit - 1);
         is_described = controller_tell_levels(node->controller, &r, &out);
         if (is_described) {
-            ck_assert_uint_eq(out.n_levels, 2);
+            ck_assert_uint_eq(out.n_levels, 3);
             expect_words(out.levels[0]->missing, "broker 2 is down");
         }
         arena_release(&r.arena);

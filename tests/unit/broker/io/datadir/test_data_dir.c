@@ -153,7 +153,7 @@ START_TEST(damage_is_noticed)
     len = identity_format(DATA_DIR_NEWEST + 1, ours, own, 7, text, sizeof text);
     ck_assert_int_eq(identity_parse(text, len, &version, &id, &directory, &node, why),
                      STATUS_UNSUPPORTED_VERSION);
-    ck_assert_ptr_nonnull(strstr(why, "version 5"));
+    ck_assert_ptr_nonnull(strstr(why, "version 6"));
 }
 END_TEST
 
