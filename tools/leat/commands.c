@@ -204,7 +204,8 @@ const struct command commands[] = {
      "Saves records with their offsets, topic settings and the groups' committed "
      "offsets\n"
      "from a running cluster, with checksums. Without TOPIC: all topics. From feature\n"
-     "level 4 on it holds whole transactions only, and no offset without its output.",
+     "level 4 on it holds whole transactions only, and no offset without its output.\n"
+     "From level 5 on it also has MQTT sessions and retained messages.",
      "  leat backup -f all.leat\n"
      "  leat backup orders payments | zstd > shop.leat.zst",
      FLAGS({'f', "file", "PATH", "write this new file instead of stdout", false},

@@ -12,6 +12,9 @@ REFUSED, FORBIDDEN = 1, 4
 SETTINGS = [*SUBSCRIPTIONS, "--mqtt.rules", "commands/#=commands"]
 LARGE = {f"state/large{n}": bytes([n]) * 100_000 for n in range(3)}  # more than one page
 RETAINED = {"state/valve": b"closed", **LARGE}
+LEVEL_4_CLUSTER = "00000004" + "ab" * 12
+BELOW_LEVEL = ("leat: the backup lacks MQTT sessions and retained messages: the cluster is below "
+               "feature level 5 ('leat cluster upgrade')")
 
 
 class MqttBackup(SystemTest):
@@ -77,6 +80,23 @@ class MqttBackup(SystemTest):
         plain = self.file.with_name("plain")
         self.source.leat("backup", "--no-mqtt", "-f", str(plain), check=True)
         self.assertEqual([path.read_bytes()[11] for path in (plain, self.file)], [1, 3])
+
+    def test_below_level_5_state_is_left_out_with_one_line_and_can_be_restored(self):
+        node = self.start("old", "--cluster.id", LEVEL_4_CLUSTER)
+
+        def warnings(name):
+            path = self.file.with_name(name)
+            said = node.leat("backup", "-f", str(path), check=True).stderr
+            self.assertEqual(path.read_bytes()[11], 1)
+            return [line for line in said.splitlines() if "MQTT" in line]
+
+        self.restore(node, "--no-mqtt")
+        Device(self, node).open("not persistent")
+        self.assertEqual(warnings("none"), [])
+        self.publish(node, "state/valve", b"open", retain=True)
+        self.assertEqual(warnings("retained"), [BELOW_LEVEL])
+        self.assertIn("restored 2 MQTT sessions", self.restore(node, "--only-mqtt"))
+        self.assertEqual(warnings("both"), [BELOW_LEVEL])
 
     def test_what_the_target_refuses_fails_only_a_restore_of_mqtt_state(self):
         target = self.start("target", "--mqtt.session.expiry.max.ms", "0")

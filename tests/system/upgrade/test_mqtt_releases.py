@@ -2,15 +2,18 @@
 # SPDX-License-Identifier: Apache-2.0
 """MQTT sessions, wills and retained messages through an upgrade from 0.18.0 and a rollback.
 Before each change of a broker's release, clients leave state that is checked after it."""
-from leat_cluster import Cluster
+import subprocess
+
+from leat_cluster import Cluster, spread
 from leat_login import PASSWORD
 from leat_mqtt import PUBCOMP, PUBREC, PUBREL, RETAIN_AS_PUBLISHED, SUBSCRIPTIONS, Device
-from leat_system import SystemTest, main, until
+from leat_system import SystemTest, clean_environment, main, until
 from releases import FOURTH
 
 RETAINED_WILL = 0x2A  # CONNECT's flags: with QoS 1 and a clean start
 IDENTIFIER = b"\x0b\x07"
 LEVEL_4_CLUSTER = "00000004" + "ab" * 12
+BELOW_LEVEL = "below feature level 5 ('leat cluster upgrade')"
 
 
 class FourthRelease(SystemTest):
@@ -141,12 +144,12 @@ class FourthRelease(SystemTest):
     def test_backup_and_restore_leave_out_what_an_old_coordinator_has(self):
         self.start(2)
         node, file = self.cluster.node(1), f"{self.directory}/backup"
-        self.assertIn("lacks any MQTT sessions", node.leat("backup", "-n", check=True).stderr)
+        self.assertIn(BELOW_LEVEL, node.leat("backup", "-n", check=True).stderr)
         node.stop()
         node.leatd = None
         node.start()
         self.wait_until_healthy()
-        node.leat("backup", "-f", file + "-mixed", check=True)
+        self.assertIn(BELOW_LEVEL, node.leat("backup", "-f", file + "-mixed", check=True).stderr)
 
         source = self.broker("source", args=[*SUBSCRIPTIONS, "--mqtt.rules", "#=state"])
         for number in range(16):
@@ -155,6 +158,40 @@ class FourthRelease(SystemTest):
             device.leave()
         source.leat("backup", "-f", file, check=True)
         self.assertIn("release is too old", node.leat("restore", "-f", file, check=True).stderr)
+
+    def test_a_mixed_cluster_without_mqtt_state_is_backed_up_without_a_warning(self):
+        cluster = Cluster(self.directory, 2)
+        self.brokers.extend(cluster.nodes)
+        self.cluster = cluster.start(FOURTH.program("leatd"))
+        for number in range(16):  # some have the old broker as their coordinator
+            cluster.ask("topic", "create", f"t{number}", "-p", "1", "-r", "2")
+        cluster.node(1).leatd = None
+        cluster.node(1).restart()
+        self.wait_until_healthy()
+        spread(cluster.ask)
+        for node in cluster.nodes:
+            self.assertNotIn("MQTT", node.leat("backup", "-n", check=True).stderr)
+
+    def test_the_old_tool_reads_backups_until_the_level_is_raised(self):
+        def verify(name):
+            return subprocess.run([FOURTH.program("leat"), "restore", "--verify", "-f", name],
+                                  env=clean_environment(), cwd=self.directory, text=True,
+                                  capture_output=True, timeout=60)
+
+        self.start(1)
+        node = self.cluster.node(1)
+        self.assertEqual(self.connect(node, "").publish("state/a", b"x", retain=True), 0)
+        node.leatd = None
+        node.restart()
+        self.wait_until_healthy()
+        said = node.leat("backup", "-f", f"{self.directory}/before", check=True).stderr
+        self.assertEqual(said.count(BELOW_LEVEL), 1, said)
+        self.assertEqual(verify("before").returncode, 0)
+
+        node.leat("cluster", "upgrade", "-y", check=True)
+        until(lambda: "includes 1 MQTT session and 1 retained" in node.leat("backup", "-n").stderr)
+        node.leat("backup", "-f", f"{self.directory}/after", check=True)
+        self.assertIn("has format version 3", verify("after").stderr)
 
     def test_a_rolling_upgrade_and_rollback(self):
         self.start(3)

@@ -71,7 +71,8 @@ struct backup {
 };
 
 /* backup_mqtt.c: after backup_describe, fetches sessions and retained messages, and sets
- * `header.has_mqtt`. What the cluster does not return is left out with a warning. */
+ * `header.has_mqtt`. What the cluster does not return is left out with a warning; below
+ * feature level 5 that is all of it. */
 int backup_fetch_mqtt(struct backup *b);
 /* After the ends of the partitions. */
 int backup_write_mqtt_state(struct backup *b);

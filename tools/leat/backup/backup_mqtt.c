@@ -9,7 +9,6 @@
 struct mqtt_fetch {
     struct backup *backup;
     enum status stopped; /* not OK: no further request is sent */
-    enum status warned;  /* the last refusal that was printed */
 };
 
 static void fetch_spool_message(struct spool *spool, uint32_t topic,
@@ -28,17 +27,23 @@ static void fetch_spool_message(struct spool *spool, uint32_t topic,
 static void fetch_leave_out(struct mqtt_fetch *f, struct backup_call *call,
                             const char *what, const char *topic)
 {
-    const char *why = mqtt_call_explain(call);
-
     CHECK(call->status != STATUS_OK);
     if (call->status == STATUS_CLOSED || status_is_retriable(call->status))
         f->stopped = call->status;
-    if (call->status != STATUS_CLOSED &&
-        (call->status != STATUS_UNKNOWN_API || f->warned != call->status))
+    if (call->status != STATUS_CLOSED && !mqtt_call_is_unsupported(call))
         print_error("leat: the backup lacks any %s%s%s: %s", what, topic,
-                    f->stopped ? ", and further MQTT state" : "", why);
-    f->warned = call->status;
+                    f->stopped ? ", and further MQTT state" : "",
+                    call->text[0] != '\0' ? call->text : status_text(call->status));
     backup_call_free(call);
+}
+
+/* The cluster has MQTT state, and its feature level still allows a rollback to a release
+ * that could not read the file with it. */
+static void fetch_stop_below_level(struct mqtt_fetch *f)
+{
+    f->stopped = STATUS_UNSUPPORTED_VERSION;
+    print_error("leat: the backup lacks MQTT sessions and retained messages: the cluster "
+                "is below feature level 5 ('leat cluster upgrade')");
 }
 
 /* ---- sessions ---- */
@@ -50,7 +55,7 @@ static bool fetch_wants_session(const struct backup *b, const Leat__MqttSessionI
 
     for (size_t i = 0; !is_wanted && i < s->n_topics; i++)
         is_wanted = map_get(&b->by_name, bytes_of(s->topics[i])) != NULL;
-    return is_wanted && s->expiry_s > 0;
+    return is_wanted;
 }
 
 /* The client ids must rise, so that the list ends. `owner` is the request. */
@@ -61,20 +66,27 @@ static enum status fetch_check_sessions(struct backup_call *call)
 
     if (a->n_sessions == 0)
         return a->has_more ? STATUS_PROTOCOL : STATUS_OK;
-    if (!a->is_for_backup)
-        return STATUS_UNKNOWN_API;
     return strcmp(a->sessions[a->n_sessions - 1]->client_id, q->after) > 0
                ? STATUS_OK
                : STATUS_PROTOCOL;
 }
 
-static void fetch_take_sessions(struct backup *b, const Leat__MqttSessionsResponse *a)
+static void fetch_take_sessions(struct mqtt_fetch *f, const Leat__MqttSessionsResponse *a)
 {
-    for (size_t i = 0; i < a->n_sessions; i++)
-        if (fetch_wants_session(b, a->sessions[i])) {
-            fetch_spool_message(&b->mqtt.sessions, 0, &a->sessions[i]->base);
+    struct backup *b = f->backup;
+
+    for (size_t i = 0; i < a->n_sessions && !f->stopped; i++) {
+        const Leat__MqttSessionInfo *s = a->sessions[i];
+
+        if (s->expiry_s == 0)
+            continue;
+        if (!a->is_for_backup) {
+            fetch_stop_below_level(f);
+        } else if (fetch_wants_session(b, s)) {
+            fetch_spool_message(&b->mqtt.sessions, 0, &s->base);
             b->mqtt_counts.sessions++;
         }
+    }
 }
 
 static void fetch_sessions(struct mqtt_fetch *f)
@@ -83,7 +95,7 @@ static void fetch_sessions(struct mqtt_fetch *f)
     struct backup *b = f->backup;
 
     q.lists_all_users = q.is_for_backup = true;
-    while (q.partition < COORDINATORS) {
+    while (q.partition < COORDINATORS && !f->stopped) {
         struct backup_call *call =
             calls_ask(&b->calls, &(struct backup_call_spec){.api = RPC_MQTT_SESSIONS,
                                                             .message = &q.base,
@@ -91,18 +103,14 @@ static void fetch_sessions(struct mqtt_fetch *f)
                                                             .owner = &q});
         const Leat__MqttSessionsResponse *a = (const void *)call->response;
 
-        if (a == NULL && (call->status == STATUS_UNKNOWN_API ||
-                          call->status == STATUS_UNSUPPORTED_VERSION)) {
+        if (mqtt_call_is_unsupported(call))
             f->stopped = call->status; /* below feature level 4 there is no MQTT state */
-            backup_call_free(call);
-            return;
-        }
         if (call->status) {
             fetch_leave_out(f, call, "MQTT sessions", "");
             return;
         }
         CHECK(a != NULL);
-        fetch_take_sessions(b, a);
+        fetch_take_sessions(f, a);
         q.partition += !a->has_more;
         q.after =
             arena_format(&b->arena, "%s",
@@ -157,11 +165,13 @@ static void fetch_retained(struct mqtt_fetch *f, struct source_topic *t)
         if (q.after.len > 0)
             memcpy(q.after.data, page.next.data, q.after.len);
         page.next.len = 0;
+        if (page.needs_upgrade)
+            fetch_stop_below_level(f);
         if (page.n_messages > 0)
             fetch_spool_message(&b->mqtt.retained, t->index, &page.base);
         b->mqtt_counts.retained += page.n_messages;
         backup_call_free(call);
-    } while (q.after.len > 0);
+    } while (q.after.len > 0 && !f->stopped);
 }
 
 /* ---- both ---- */

@@ -22,14 +22,12 @@ int mqtt_state_check(const struct mqtt_state *s, const struct output *o)
 /* A coordinator of 0.18 answers with this text if another broker forwards the request. */
 #define UNKNOWN_RELAYED "a relayed request needs a known type"
 
-const char *mqtt_call_explain(struct backup_call *call)
+bool mqtt_call_is_unsupported(const struct backup_call *call)
 {
-    if (call->status == STATUS_INVALID_REQUEST &&
-        strstr(call->text, UNKNOWN_RELAYED) != NULL)
-        call->status = STATUS_UNKNOWN_API;
-    if (call->status == STATUS_UNKNOWN_API)
-        return "a broker's release is too old";
-    return call->text[0] != '\0' ? call->text : status_text(call->status);
+    return call->status == STATUS_UNKNOWN_API ||
+           call->status == STATUS_UNSUPPORTED_VERSION ||
+           (call->status == STATUS_INVALID_REQUEST &&
+            strstr(call->text, UNKNOWN_RELAYED) != NULL);
 }
 
 const char *mqtt_counts_text(struct mqtt_counts counts, char out[static MQTT_STATE_TEXT])

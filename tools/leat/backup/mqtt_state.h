@@ -23,8 +23,7 @@ struct mqtt_state {
 void mqtt_state_release(struct mqtt_state *s);
 /* Prints why a spool has failed, if one has, and returns the exit code. */
 int mqtt_state_check(const struct mqtt_state *s, const struct output *o);
-/* Why a call has failed. Changes its status to UNKNOWN_API if a broker is too old for it.
- */
-const char *mqtt_call_explain(struct backup_call *call);
+/* The call has failed because of a broker's release or the cluster's feature level. */
+bool mqtt_call_is_unsupported(const struct backup_call *call);
 /* "2 MQTT sessions and 1 retained message" */
 const char *mqtt_counts_text(struct mqtt_counts counts, char out[static MQTT_STATE_TEXT]);

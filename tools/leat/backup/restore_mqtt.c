@@ -125,6 +125,13 @@ static int mqtt_describe_topic(struct mqtt_restore *w, struct target_topic *t,
 
 /* ---- requests ---- */
 
+static const char *mqtt_explain_refusal(const struct backup_call *call)
+{
+    if (mqtt_call_is_unsupported(call) && call->status != STATUS_UNSUPPORTED_VERSION)
+        return "a broker's release is too old";
+    return call->text[0] != '\0' ? call->text : status_text(call->status);
+}
+
 /* `count` is that of the call's sessions or messages. Frees the call. */
 static int mqtt_take_result(struct mqtt_restore *w, struct backup_call *call,
                             size_t count)
@@ -138,7 +145,7 @@ static int mqtt_take_result(struct mqtt_restore *w, struct backup_call *call,
                           is_session ? "MQTT sessions" : "retained MQTT messages");
     if (call->status) {
         *(is_session ? &w->refused.sessions : &w->refused.retained) += count;
-        (void)snprintf(w->why, sizeof w->why, "%s", mqtt_call_explain(call));
+        (void)snprintf(w->why, sizeof w->why, "%s", mqtt_explain_refusal(call));
         w->refusal = call->status;
     } else if (is_session) {
         *(session->exists ? &w->existing_sessions : &w->restored.sessions) += 1;

@@ -6,6 +6,7 @@
 
 #include "broker/core/gateway/offset_lookup.h"
 #include "broker/core/mqtt/sessions/client_ids.h"
+#include "broker/core/settings/levels.h"
 #include "proto/base/check.h"
 #include "proto/base/memory.h"
 #include "proto/base/threshold.h"
@@ -196,7 +197,8 @@ static Leat__MqttSessionsResponse *listing_make_answer(const struct listing *l,
         if (s != NULL)
             sorted[count++] = s;
     }
-    a->is_for_backup = REQUEST_AS(Leat__MqttSessionsRequest, r)->is_for_backup;
+    a->is_for_backup = REQUEST_AS(Leat__MqttSessionsRequest, r)->is_for_backup &&
+                       node_level(l->job.call.node) >= LEVEL_OF_MQTT_BACKUPS;
     qsort((void *)sorted, count, sizeof(void *), listing_compare);
     for (size_t i = 0; i < count && !(a->has_more = bytes >= SESSION_PAGE_BYTES); i++)
         if (!listing_add_client_id(l, sorted[i], a, &bytes))

@@ -5,6 +5,7 @@
 #include "broker/core/mqtt/sessions/coordinator_inner.h"
 
 #include "broker/core/mqtt/packets/filter.h"
+#include "broker/core/settings/levels.h"
 #include "broker/core/shard/permit.h"
 #include "proto/base/check.h"
 
@@ -80,15 +81,29 @@ static ProtobufCMessage *export_copy_page(struct request *r,
     return has_memory ? &a->base : NULL;
 }
 
+static ProtobufCMessage *export_withhold_page(struct request *r)
+{
+    Leat__MqttRetainedExportResponse *a = ANSWER_NEW(
+        Leat__MqttRetainedExportResponse, leat__mqtt_retained_export_response, r);
+
+    if (a != NULL)
+        a->needs_upgrade = true;
+    return (ProtobufCMessage *)a;
+}
+
 static void export_on_read(struct gateway_call *c, struct gateway_step *s)
 {
+    const bool may_export = node_level(c->node) >= LEVEL_OF_MQTT_BACKUPS;
     struct request *r = retained_backup_finish(c, s);
+    const Leat__MqttRetainedResponse *page;
 
     if (r == NULL)
         return;
     arena_lift(&r->arena);
-    retained_backup_respond(
-        r, export_copy_page(r, GATEWAY_ANSWER(Leat__MqttRetainedResponse, s)));
+    page = GATEWAY_ANSWER(Leat__MqttRetainedResponse, s);
+    retained_backup_respond(r, may_export || page->n_messages == 0
+                                   ? export_copy_page(r, page)
+                                   : export_withhold_page(r));
 }
 
 static void export_read(struct gateway_call *c)

@@ -2,6 +2,7 @@
  *
  * Sessions in a backup, and their restore. */
 #include "broker/core/metadata/image.h"
+#include "broker/core/settings/levels.h"
 #include "tests/unit/broker/core/mqtt/cluster.h"
 
 /* Alice's session with the filter "t", at offset 0 of the topic "mqtt". */
@@ -54,6 +55,21 @@ START_TEST(a_backup_lists_filters_with_their_options_and_topics)
     q.is_for_backup = true;
     ASSERT_CONTAINS(cluster_call(COORDINATOR, RPC_MQTT_SESSIONS, &q),
                     "options=2 identifier=7} topics='mqtt'} is_for_backup=true");
+}
+END_TEST
+
+START_TEST(below_level_5_sessions_are_not_listed_for_a_backup)
+{
+    Leat__MqttSessionsRequest q = LEAT__MQTT_SESSIONS_REQUEST__INIT;
+    const char *said;
+
+    cluster_node(COORDINATOR)->image->level = LEVEL_OF_MQTT_BACKUPS - 1;
+    CONNECT("a", .expiry_s = HOUR_S);
+    q.client_id = (char *)"a";
+    q.is_for_backup = true;
+    said = cluster_call(COORDINATOR, RPC_MQTT_SESSIONS, &q);
+    ASSERT_CONTAINS(said, "client_id='a'");
+    ck_assert_ptr_null(strstr(said, "is_for_backup"));
 }
 END_TEST
 
@@ -159,6 +175,7 @@ void add_tests(TCase *tc)
 {
     tcase_add_checked_fixture(tc, cluster_setup, cluster_teardown);
     tcase_add_test(tc, a_backup_lists_filters_with_their_options_and_topics);
+    tcase_add_test(tc, below_level_5_sessions_are_not_listed_for_a_backup);
     tcase_add_loop_test(tc, a_restored_session_gets_only_later_messages, 0, 2);
     tcase_add_test(tc, a_backup_lists_a_topic_that_has_no_position_yet);
     tcase_add_test(tc, a_restore_keeps_a_session_that_exists);

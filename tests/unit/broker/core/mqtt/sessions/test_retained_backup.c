@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * The export and import of retained messages. */
+#include "broker/core/metadata/image.h"
+#include "broker/core/settings/levels.h"
 #include "tests/unit/broker/core/mqtt/cluster.h"
 
 static Leat__MqttRetainedExportRequest export_request(const char *topic,
@@ -42,6 +44,16 @@ START_TEST(an_export_has_the_messages_after_its_cursor)
     ASSERT_CONTAINS(export_page("mqtt", "a"), "payload=<2>");
     ck_assert_ptr_null(strstr(export_page("mqtt", "a"), "payload=<1>"));
     ASSERT_CONTAINS(export_page("other", ""), "UNKNOWN_TOPIC");
+}
+END_TEST
+
+START_TEST(below_level_5_an_export_only_says_whether_there_are_messages)
+{
+    cluster_node(COORDINATOR)->image->level = LEVEL_OF_MQTT_BACKUPS - 1;
+    STORE("a", "1", .retain = true);
+    ck_assert_str_eq(export_page("mqtt", ""), "needs_upgrade=true");
+    STORE("a", "", .retain = true);
+    ck_assert_str_eq(export_page("mqtt", ""), "");
 }
 END_TEST
 
@@ -115,6 +127,7 @@ void add_tests(TCase *tc)
 {
     tcase_add_checked_fixture(tc, cluster_setup, cluster_teardown);
     tcase_add_test(tc, an_export_has_the_messages_after_its_cursor);
+    tcase_add_test(tc, below_level_5_an_export_only_says_whether_there_are_messages);
     tcase_add_test(tc, an_export_does_not_begin_to_follow_a_topic);
     tcase_add_loop_test(
         tc, an_export_fails_without_the_end_of_its_topic_or_its_coordinator, 0, 2);
