@@ -145,7 +145,8 @@ static void check_rules(const uint8_t *data, size_t size)
     if (mqtt_rules_check(rules, why))
         CHECK(mqtt_rules_topic(rules, bytes_of("a/b/c")).len > 0);
     if (mqtt_acl_check(rules, why))
-        mqtt_acl_allows(rules, &(struct mqtt_identity){bytes_of("u"), bytes_of("c")},
+        mqtt_acl_allows(rules,
+                        &(struct mqtt_identity){bytes_of("u"), bytes_of("c"), false},
                         true, bytes_of("a/u/c"));
     free(rules);
 }
