@@ -199,6 +199,7 @@ broker_core_sources = files(
   'mqtt/sessions/settle.c',
   'mqtt/shard.c',
   'mqtt/delivery/subscriber.c',
+  'mqtt/delivery/subscriber_access.c',
   'mqtt/delivery/subscriber_memory.c',
   'mqtt/sessions/table.c',
   'mqtt/delivery/tail.c',

@@ -104,7 +104,8 @@ def main() -> None:
             time.sleep(2)  # the fleet's sessions are saved before the next round
     ratios = [a / b for a, b in zip(together, alone, strict=True)]
     print(f"behind {chosen.megabytes:,} MB, 1 session: {spread(alone, '.2f')} s")
-    print(f"{chosen.sessions:,} sessions: {spread(together, '.2f')} s; to 1: {spread(ratios, '.2f')}")
+    print(f"{chosen.sessions:,} sessions: {spread(together, '.2f')} s; "
+          f"to 1: {spread(ratios, '.2f')}")
     print(f"a new subscriber's first message meanwhile: median {spread(typical, '.0f')} ms, "
           f"longest {spread(longest, '.0f')} ms")
 

@@ -226,11 +226,6 @@ void mqtt_subscriber_on_retained(struct mqtt_client *c, struct bytes name);
 void mqtt_subscription_write_identifier(const struct mqtt_subscription *sub,
                                         struct writer *out);
 
-/* By mqtt.rules. */
-struct bytes mqtt_subscriber_topic_of(const struct mqtt_client *c, struct bytes name);
-/* By the settings and both kinds of ACLs. */
-bool mqtt_subscriber_may_receive(const struct mqtt_client *c, struct bytes name);
-
 /* For progress.c. */
 /* The client's interest in that topic; a new one knows whether the ACLs allow it. */
 struct mqtt_interest *mqtt_subscriber_interest(struct mqtt_client *c,
@@ -247,6 +242,19 @@ void mqtt_subscription_add_start(struct mqtt_subscription *sub, struct mqtt_star
  */
 struct mqtt_error mqtt_subscriber_admit(struct mqtt_client *c, struct bytes filter,
                                         bool is_resumed);
+
+/* ---- subscriber_access.c ---- */
+
+/* By mqtt.rules. */
+struct bytes mqtt_subscriber_topic_of(const struct mqtt_client *c, struct bytes name);
+/* By the settings and both kinds of ACLs. */
+bool mqtt_subscriber_may_receive(const struct mqtt_client *c, struct bytes name);
+/* By the cluster's ACLs. mqtt_subscriber_deny writes a refusal to the audit log. */
+bool mqtt_subscriber_may_read(const struct mqtt_client *c, struct bytes topic);
+struct mqtt_error mqtt_subscriber_deny(const struct mqtt_client *c, struct bytes topic);
+/* All but the cluster's ACLs and the session's limits. */
+struct mqtt_error mqtt_subscriber_check_filter(const struct mqtt_client *c,
+                                               struct bytes filter);
 
 /* ---- subscriber_memory.c ---- */
 

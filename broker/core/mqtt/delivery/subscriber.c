@@ -12,8 +12,6 @@
 #include "broker/core/mqtt/sessions/position.h"
 #include "broker/core/shard/metrics.h"
 #include "broker/core/settings/config.h"
-#include "broker/core/settings/levels.h"
-#include "broker/core/shard/permit.h"
 #include "proto/base/amount.h"
 #include "proto/base/check.h"
 #include "proto/base/mark.h"
@@ -146,76 +144,7 @@ static bool subscription_needs(const struct mqtt_subscription *sub,
     return false;
 }
 
-/* ---- permissions and limits ---- */
-
-static struct request subscriber_request(const struct mqtt_client *c)
-{
-    return (struct request){.row = rpc_api_row(RPC_FETCH),
-                            .node = c->node,
-                            .who = &c->who,
-                            .host = c->address,
-                            .client_id = "mqtt",
-                            .peer = -1};
-}
-
-static bool subscriber_may_read(const struct mqtt_client *c, struct bytes topic)
-{
-    const struct request r = subscriber_request(c);
-
-    return !permit_is_enforced(&r) ||
-           (permit_operations(&r, ACL_TOPIC, topic) >> ACL_READ & 1);
-}
-
-struct bytes mqtt_subscriber_topic_of(const struct mqtt_client *c, struct bytes name)
-{
-    return mqtt_rules_topic(config_text(c->node->o.config, CONFIG_MQTT_RULES), name);
-}
-
-bool mqtt_subscriber_may_receive(const struct mqtt_client *c, struct bytes name)
-{
-    return config_number(c->node->o.config, CONFIG_MQTT_SUBSCRIPTIONS) &&
-           mqtt_client_may(c, false, name) &&
-           subscriber_may_read(c, mqtt_subscriber_topic_of(c, name));
-}
-
-/* For the audit log. */
-static struct mqtt_error subscriber_deny(const struct mqtt_client *c, struct bytes topic)
-{
-    struct request r = subscriber_request(c);
-
-    permit_ask(&r, &(struct permit_question){.needs = needs_of_leat(RPC_FETCH),
-                                             .request = r.row->name,
-                                             .type = ACL_TOPIC,
-                                             .name = topic});
-    return (struct mqtt_error){
-        MQTT_NOT_AUTHORIZED,
-        "the user may not read the topic that mqtt.rules names for the filter"};
-}
-
-static struct mqtt_error subscriber_check_filter(const struct mqtt_client *c,
-                                                 struct bytes filter)
-{
-    static const char shared[] = "$share/";
-
-    if (!config_number(c->node->o.config, CONFIG_MQTT_SUBSCRIPTIONS))
-        return (struct mqtt_error){
-            MQTT_IMPLEMENTATION_SPECIFIC,
-            "subscriptions need the broker's setting mqtt.subscriptions"};
-    if (c->session.is_local)
-        return (struct mqtt_error){MQTT_IMPLEMENTATION_SPECIFIC,
-                                   "subscriptions are possible once " LEVEL_WAY};
-    if (filter.len >= strlen(shared) && memcmp(filter.data, shared, strlen(shared)) == 0)
-        return (struct mqtt_error){MQTT_SHARED_UNSUPPORTED,
-                                   "shared subscriptions are not supported"};
-    if (!mqtt_trie_accepts(filter))
-        return (struct mqtt_error){MQTT_BAD_FILTER,
-                                   "a filter may have 1,024 bytes and 64 levels"};
-    if (!mqtt_client_may(c, false, filter))
-        return (struct mqtt_error){
-            MQTT_NOT_AUTHORIZED,
-            "mqtt.acl does not allow the client to read all that the filter matches"};
-    return (struct mqtt_error){0};
-}
+/* ---- interests and limits ---- */
 
 struct mqtt_interest *mqtt_subscriber_interest(struct mqtt_client *c,
                                                struct mqtt_topic *t)
@@ -224,7 +153,7 @@ struct mqtt_interest *mqtt_subscriber_interest(struct mqtt_client *c,
 
     if (in == NULL) {
         in = mqtt_interest_new(c, t);
-        in->is_denied = !subscriber_may_read(c, bytes_of(t->name));
+        in->is_denied = !mqtt_subscriber_may_read(c, bytes_of(t->name));
     }
     return in;
 }
@@ -233,7 +162,7 @@ struct mqtt_interest *mqtt_subscriber_interest(struct mqtt_client *c,
 struct mqtt_error mqtt_subscriber_admit(struct mqtt_client *c, struct bytes filter,
                                         bool is_resumed)
 {
-    const struct mqtt_error e = subscriber_check_filter(c, filter);
+    const struct mqtt_error e = mqtt_subscriber_check_filter(c, filter);
     struct mqtt_rules_walk walk = subscriber_rules(c);
     struct bytes name, denied = {0};
     int64_t partitions = 0;
@@ -264,15 +193,16 @@ struct mqtt_error mqtt_subscriber_admit(struct mqtt_client *c, struct bytes filt
             !mqtt_subscriber_reserve(c, (size_t)t->count * sizeof *in->cursors))
             return (struct mqtt_error){MQTT_QUOTA_EXCEEDED, MEMORY_REFUSAL};
         in = mqtt_subscriber_interest(c, t);
-        if (!in->is_denied && !subscriber_may_read(c, name))
-            return subscriber_deny(c, name); /* and the next tick closes the connection */
-        in->is_denied = !subscriber_may_read(c, name);
+        if (!in->is_denied && !mqtt_subscriber_may_read(c, name))
+            return mqtt_subscriber_deny(
+                c, name); /* and the next tick closes the connection */
+        in->is_denied = !mqtt_subscriber_may_read(c, name);
         in->is_suspended = false;
         in->needs_offsets = !in->is_denied;
         has_topic |= !in->is_denied;
         denied = denied.data == NULL && in->is_denied ? name : denied;
     }
-    return has_topic ? e : subscriber_deny(c, denied);
+    return has_topic ? e : mqtt_subscriber_deny(c, denied);
 }
 
 bool mqtt_filters_fit_session(size_t count, size_t bytes, size_t levels)
@@ -783,10 +713,10 @@ static void subscriber_check_acls(struct mqtt_client *c)
     c->subscriber.must_check_acls = c->subscriber.is_subscribing;
     SLIST_FOREACH (in, &c->subscriber.interests, of_client) {
         const bool may_read =
-            !in->is_suspended && subscriber_may_read(c, bytes_of(in->topic->name));
+            !in->is_suspended && mqtt_subscriber_may_read(c, bytes_of(in->topic->name));
 
         if (!may_read && !in->is_denied) {
-            mqtt_client_close(c, subscriber_deny(c, bytes_of(in->topic->name)));
+            mqtt_client_close(c, mqtt_subscriber_deny(c, bytes_of(in->topic->name)));
             return;
         }
         if (c->subscriber.is_subscribing)
