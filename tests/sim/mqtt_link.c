@@ -178,7 +178,6 @@ static void host_connected(void *ctx, bool is_accepted)
 
     CHECK(l->is_connecting);
     l->is_connecting = false;
-    l->lifetime.last_input = l->all->world->now;
     sim_broker_wake(l->broker);
 }
 
@@ -221,7 +220,6 @@ static void host_close(void *ctx, const char *why)
     struct mqtt_link *l = ctx;
 
     host_log(l, why);
-    l->lifetime.has_timed_out |= why != NULL && strstr(why, "keep-alive") != NULL;
     l->is_closing = true;
     sim_broker_wake(l->broker);
 }
@@ -301,7 +299,6 @@ static void link_take(struct mqtt_link *l, const struct segment *g, struct insta
 
     CHECK(mqtt_read_frame((struct bytes){g->data, g->len}, &frame) &&
           frame.bytes == g->len);
-    l->lifetime.last_input = l->all->world->now;
     if (l->client != NULL) {
         mqtt_client_take(l->client, &frame, g->data);
         return;

@@ -34,10 +34,8 @@ struct mqtt_sent {
 struct mqtt_lifetime {
     int broker;
     moment began;           /* the device has sent CONNECT */
-    moment last_input;      /* the broker has taken a packet, or accepted the CONNECT */
     moment last_open;       /* the broker's last turn in which it took packets */
     moment last_served;     /* its last turn before it closed the socket, or died */
-    bool has_timed_out;     /* the keep-alive has ended it */
     int64_t connect_age_ms; /* how long the broker has worked on the CONNECT */
 };
 

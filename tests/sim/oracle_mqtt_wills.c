@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * A will is as old as the moment at which its connection was last known alive. It is
- * dropped if another connection has retained a message with its name since then.
+ * A will is as old as the moment at which its connection was last known open. It is
+ * dropped if another connection has retained a message with its name since then, which is
+ * no will.
  *
  * The oracle knows both moments as intervals. Q1 requires a will that is certainly newer
  * than all such messages, and Q5 forbids one that is certainly older than one. */
@@ -56,7 +57,7 @@ static bool ledger_owner_may_be_lost(const struct mqtt_ledger *l, int connection
     return false;
 }
 
-/* When a message was published, or a will's connection was last known alive. */
+/* When a message was published, or a will's connection was last known open. */
 static struct interval ledger_age_of(const struct mqtt_ledger *l, int number)
 {
     const struct packet *p = &l->packets[number];
@@ -67,8 +68,7 @@ static struct interval ledger_age_of(const struct mqtt_ledger *l, int number)
                                  p->end > 0 ? p->stored_at : l->oracle->world->now};
     if (ledger_owner_may_be_lost(l, number))
         return (struct interval){t->began, t->last_served};
-    return t->has_timed_out ? (struct interval){t->last_input, t->last_input}
-                            : (struct interval){t->last_open, t->last_served};
+    return (struct interval){t->last_open, t->last_served};
 }
 
 /* Brokers exchange durations, which omit their own transit and have the drift of their
@@ -86,7 +86,7 @@ static moment ledger_age_error(const struct mqtt_ledger *l, moment since)
 
 static bool packet_competes_with_will(const struct packet *p, const struct packet *will)
 {
-    return will->sent.is_retained && p->sent.is_retained &&
+    return will->sent.is_retained && p->sent.is_retained && !p->sent.is_will &&
            p->sent.name == will->sent.name && p->last_connection != will->sent.connection;
 }
 

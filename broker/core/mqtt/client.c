@@ -5,7 +5,6 @@
 #include "broker/core/shard/lease.h"
 #include "broker/core/shard/metrics.h"
 #include "proto/base/check.h"
-#include "proto/base/crc32c.h"
 #include "proto/base/memory.h"
 
 #include <inttypes.h>
@@ -23,6 +22,9 @@ const struct mqtt_error mqtt_taken_over = {
 const struct mqtt_error mqtt_session_lost = {
     MQTT_ADMINISTRATIVE, "the MQTT session was deleted or ended by its coordinator, or "
                          "another connection has it"};
+const char mqtt_id_is_reserved[] =
+    "mqtt.acl does not allow this MQTT topic: rules with %c do not apply, because "
+    "another user's session has the client id ('leat mqtt list')";
 const struct mqtt_error mqtt_cannot_route = {
     MQTT_SHUTTING_DOWN, "this broker's metadata is out of date; use another broker"};
 
@@ -102,7 +104,7 @@ struct mqtt_client *mqtt_client_new(struct node *n, const struct mqtt_client_opt
         .will = connect->has_will ? mqtt_will_new(connect) : NULL,
         .keeps_will = connect->has_will,
         .will_bytes = mqtt_message_bytes(&connect->will),
-        .will_topic_hash = crc32c(0, connect->will.topic.data, connect->will.topic.len),
+        .will_id = mqtt_will_id_of(&connect->will),
         .producer.id = -1,
         .session = {.clean_start = connect->clean_start,
                     .asked_expiry_s = connect->session_expiry_s},

@@ -6,6 +6,7 @@
 #include "broker/core/mqtt/client.h"
 #include "broker/core/mqtt/delivery/hub.h"
 #include "broker/core/mqtt/packets/rules.h"
+#include "broker/core/mqtt/publishing/messages.h"
 
 enum {
     MQTT_PATIENCE_MS = PUBLISH_TIMEOUT_MS
@@ -197,6 +198,9 @@ struct mqtt_subscriber {
     struct mqtt_job *job;
     struct timer retry;
     struct mqtt_match match;
+    /* match.c: hashes of the names of which its backlog has had messages. */
+    uint32_t *backlog_names;
+    size_t backlog_name_count;
     struct writer identifiers; /* of the match */
     bool must_check_acls;
     bool is_bridge; /* it has subscribed with No Local and Retain As Published */
@@ -317,7 +321,7 @@ struct mqtt_client {
     struct acl_client who;  /* it owns the texts */
     struct mqtt_will *will; /* until the coordinator has it; or NULL */
     size_t will_bytes;
-    uint32_t will_topic_hash; /* CRC-32C */
+    struct mqtt_will_id will_id;
     int64_t takeover_ms; /* mono: when another connection asked for its session; or 0 */
     bool keeps_will;
     struct publish_producer producer;
@@ -329,6 +333,7 @@ struct mqtt_client {
 };
 
 extern const struct mqtt_error mqtt_taken_over, mqtt_session_lost, mqtt_cannot_route;
+extern const char mqtt_id_is_reserved[]; /* why mqtt.acl refuses a secondary session */
 
 /* The shard's scratch memory, empty; mqtt_client_send sends it. */
 struct writer *mqtt_client_output(struct mqtt_client *c);

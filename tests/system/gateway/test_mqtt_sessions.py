@@ -64,6 +64,15 @@ class Sessions(MqttTest):
         self.assertEqual(old.reason(), 0x8E)
         self.assertEqual(self.api.values("mqtt"), ["offline", "online"])
 
+    def test_devices_that_return_with_new_ids_before_their_keep_alive_expires_stay_online(self):
+        old = [self.device(f"old{n}", will=(f"state/{n}", b"offline"), keep_alive=2)
+               for n in range(8)]
+        for n in range(8):
+            self.device(f"new{n}", will=(f"state/{n}", b"offline")).publish(f"state/{n}", b"online")
+        until(lambda: self.metric("wills_outdated_total") + self.metric("wills_total") == len(old))
+        last = {record["key"]: record["value"] for record in self.api.records("mqtt")}
+        self.assertEqual(list(last.values()), ["online"] * len(old))
+
     def test_a_delayed_will_is_dropped_if_the_session_goes_on_and_is_due_if_it_ends(self):
         def connect(payload, delay_s):
             return self.device("d", keep=True, will=("w", payload), will_delay_s=delay_s)
@@ -594,6 +603,7 @@ class Permissions(SystemTest):
                          ["cy", "bo"])
         self.assertEqual(api.ok("GET", "/v1/mqtt/sessions/b?principal=User:al")["principal"],
                          "User:al")
+        self.assertIn("--user", node.leat("mqtt", "delete", "b", "-y").stderr)
         api.ok("DELETE", "/v1/mqtt/sessions/b?principal=User:al")
         node.leat("mqtt", "delete", "b", "--user", "bo", "-y", check=True)
         self.assertEqual(users("list", "b"), ["cy"])

@@ -33,7 +33,10 @@ static void fetch_leave_out(struct mqtt_fetch *f, struct backup_call *call,
     if (call->status != STATUS_CLOSED && !mqtt_call_is_unsupported(call))
         print_error("leat: the backup lacks any %s%s%s: %s", what, topic,
                     f->stopped ? ", and further MQTT state" : "",
-                    call->text[0] != '\0' ? call->text : status_text(call->status));
+                    call->status == STATUS_CLUSTER_AUTHORIZATION_FAILED
+                        ? "that needs describe on the cluster; --no-mqtt leaves them out"
+                    : call->text[0] != '\0' ? call->text
+                                            : status_text(call->status));
     backup_call_free(call);
 }
 

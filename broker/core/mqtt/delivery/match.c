@@ -9,7 +9,12 @@
 #include "broker/core/records/produce_restore.h"
 #include "broker/core/settings/config.h"
 #include "proto/base/check.h"
+#include "proto/base/crc32c.h"
 #include "proto/base/mark.h"
+#include "proto/base/memory.h"
+#include "proto/base/threshold.h"
+
+THRESHOLD(BACKLOG_NAMES, 512, 2);
 
 /* ---- messages ---- */
 
@@ -194,18 +199,49 @@ static bool hub_copy_record(struct hub_match *m, struct mqtt_client *c)
     return m->delivery != NULL;
 }
 
-/* Messages of QoS 0 are not kept for clients that are offline. A retained one is, for a
- * subscription that keeps others, or the client would be left with an older state. */
-static bool hub_skips_backlog(const struct mqtt_client *c, const struct hub_match *m)
+static bool hub_is_backlog(const struct mqtt_interest *in, const struct hub_match *m)
 {
-    const struct mqtt_match *match = &c->subscriber.match;
-    const struct mqtt_cursor *cursor = &match->interest->cursors[m->cursors->partition];
-    const struct mqtt_message *message = &m->content.message;
+    const struct mqtt_cursor *cursor = &in->cursors[m->cursors->partition];
 
     return cursor->is_backlog &&
-           (match->qos == 0 || (message->qos == 0 && !message->is_retained)) &&
-           m->record->timestamp < c->session.connected_ms &&
+           m->record->timestamp < in->client->session.connected_ms &&
            !mqtt_group_is_live(m->topic, m->cursors->partition, cursor->group);
+}
+
+/* Whether the backlog has had a message with the record's name; `adds` it otherwise.
+ * Beyond BACKLOG_NAMES all count as known. */
+static bool hub_knows_backlog_name(struct mqtt_subscriber *s, const struct hub_match *m,
+                                   bool adds)
+{
+    const uint32_t hash = crc32c(0, m->record->key.data, m->record->key.len);
+
+    if (s->backlog_name_count >= BACKLOG_NAMES)
+        return true;
+    for (size_t i = 0; i < s->backlog_name_count; i++)
+        if (s->backlog_names[i] == hash)
+            return true;
+    if (adds) {
+        s->backlog_names =
+            must_realloc(s->backlog_names, (s->backlog_name_count + 1) * sizeof hash);
+        s->backlog_names[s->backlog_name_count++] = hash;
+    }
+    return false;
+}
+
+/* Messages of QoS 0 are not kept for clients that are offline. A retained one is sent
+ * after an older message of its name, or the client would be left with that. */
+static bool hub_skips_record(struct mqtt_client *c, const struct hub_match *m,
+                             bool is_repeated)
+{
+    const struct mqtt_match *match = &c->subscriber.match;
+    const bool is_kept = match->qos > 0 && m->content.message.qos > 0;
+
+    if (!is_repeated && !hub_is_backlog(match->interest, m))
+        return false;
+    if (is_kept)
+        hub_knows_backlog_name(&c->subscriber, m, true);
+    return !is_kept && !(m->content.message.is_retained &&
+                         hub_knows_backlog_name(&c->subscriber, m, false));
 }
 
 static void hub_offer(struct mqtt_client *c, struct hub_match *m)
@@ -217,7 +253,7 @@ static void hub_offer(struct mqtt_client *c, struct hub_match *m)
     struct bytes identifiers = {c->subscriber.identifiers.data,
                                 c->subscriber.identifiers.len};
 
-    if (hub_skips_backlog(c, m))
+    if (hub_skips_record(c, m, is_repeated))
         return;
     mqtt_served_add(c);
     if (!is_repeated &&
@@ -277,6 +313,7 @@ static bool hub_reload_missing(struct mqtt_interest *in, struct hub_match *m)
     hub_decode_record(m);
     if (!mqtt_outbox_accepts_missing(c, m->bytes) || !hub_copy_record(m, c))
         return false;
+    hub_knows_backlog_name(&c->subscriber, m, true);
     mqtt_outbox_reload(c, m->delivery);
     return true;
 }

@@ -82,11 +82,10 @@ static void scan_report_expired(struct mqtt_interest *in, int32_t partition,
 static void scan_pass_deleted(struct mqtt_cursors *all, int64_t log_start)
 {
     mqtt_cursors_gather_below(all, log_start);
-    if (all->moving == NULL)
-        return;
-    for (uint32_t i = 0; i < all->moving->count; i++)
+    for (uint32_t i = 0; all->moving != NULL && i < all->moving->count; i++)
         scan_report_expired(all->moving->members[i], all->partition, log_start);
-    mqtt_cursors_reset(all, read_place_at(log_start, 0));
+    if (all->moving != NULL)
+        mqtt_cursors_reset(all, read_place_at(log_start, 0));
 }
 
 /* Where that place is in the log that the response tells of. */
@@ -119,7 +118,8 @@ static void scan_go_back(struct mqtt_cursors *all, const struct mqtt_tail *tail,
         mqtt_cursors_reset(all, scan_rewind_place(tail, a, all->moving->at));
 }
 
-/* If the log ends here, an offset beyond it that was known before the fetch is gone. */
+/* If the log ends here, an offset beyond it that was known before the fetch is gone. But
+ * a new leader may still commit it, so what was sent is kept if its epoch can tell. */
 static void scan_answer_alarms(struct mqtt_cursors *all, bool is_at_end,
                                const struct mqtt_advance *a)
 {
@@ -139,7 +139,7 @@ static void scan_answer_alarms(struct mqtt_cursors *all, bool is_at_end,
         heap_remove(&waiting, first);
         if (is_at_end && a->began_ms >= in->located_ms) {
             cursor->is_barrier_gone = cursor->barrier > a->result->high_watermark;
-            if (cursor->sent_below > g->at.offset)
+            if (cursor->sent_below > g->at.offset && cursor->sent_epoch == 0)
                 cursor->sent_below = g->at.offset;
         }
         mqtt_interest_set_alarm(in, all->partition, g->at.offset);

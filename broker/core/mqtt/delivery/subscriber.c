@@ -761,6 +761,7 @@ void mqtt_subscriber_release(struct mqtt_client *c)
     mqtt_subscriber_count_memory(c);
     memory_charge(c->node->o.memory, MEMORY_READERS, &s->counted_bytes, 0);
     map_release(&s->subscriptions);
+    free(s->backlog_names);
     writer_release(&s->identifiers);
     writer_release(&s->page_end);
     writer_release(&s->acks);

@@ -71,8 +71,10 @@ struct mqtt_error mqtt_subscriber_check_filter(const struct mqtt_client *c,
         return (struct mqtt_error){MQTT_BAD_FILTER,
                                    "a filter may have 1,024 bytes and 64 levels"};
     if (!mqtt_client_may(c, false, filter))
-        return (struct mqtt_error){
-            MQTT_NOT_AUTHORIZED,
-            "mqtt.acl does not allow the client to read all that the filter matches"};
+        return (struct mqtt_error){MQTT_NOT_AUTHORIZED,
+                                   c->session.is_secondary
+                                       ? mqtt_id_is_reserved
+                                       : "mqtt.acl does not allow the client to read all "
+                                         "that the filter matches"};
     return (struct mqtt_error){0};
 }

@@ -502,7 +502,10 @@ static void inbox_read_item(const struct mqtt_client *c, const struct mqtt_frame
                                        item->message.topic);
     } else {
         item->status = STATUS_TOPIC_AUTHORIZATION_FAILED;
-        item->why = "mqtt.acl does not allow the client to write to this MQTT topic";
+        item->why =
+            c->session.is_secondary
+                ? mqtt_id_is_reserved
+                : "mqtt.acl does not allow the client to write to this MQTT topic";
     }
 }
 
@@ -569,7 +572,7 @@ static void inbox_submit(struct mqtt_client *c)
         .client_id = c->id,
         .alive_ms = c->heard_ms,
         .is_bridge = c->subscriber.is_bridge,
-        .will_topic_hash = c->will_topic_hash,
+        .will = c->will_id,
         .producer = c->session.is_local || PLANT(65) ? NULL : &c->producer,
         .is_delivered = !c->session.is_local &&
                         config_number(c->node->o.config, CONFIG_MQTT_SUBSCRIPTIONS),

@@ -81,6 +81,24 @@ static void mqtt_publish_topic(struct topic_publish *t)
 
 /* ---- retained messages ---- */
 
+struct mqtt_will_id mqtt_will_id_of(const struct mqtt_message *will)
+{
+    return will->topic.len > 0
+               ? (struct mqtt_will_id){crc32c(0, will->topic.data, will->topic.len),
+                                       crc32c(0, will->payload.data, will->payload.len) |
+                                           1}
+               : (struct mqtt_will_id){0};
+}
+
+static bool mqtt_is_unretained_birth(const struct mqtt_store *s,
+                                     const struct mqtt_submission *item)
+{
+    const struct mqtt_message *m = &item->message;
+
+    return s->will.payload_hash != 0 && !item->status && !m->is_retained && !m->is_will &&
+           crc32c(0, m->topic.data, m->topic.len) == s->will.topic_hash;
+}
+
 static bool mqtt_needs_admission(const struct mqtt_submission *item)
 {
     const struct mqtt_message *m = &item->message;
@@ -114,7 +132,6 @@ static void mqtt_on_admitted(struct gateway_call *c, struct gateway_step *s)
             item->why = "the coordinator of the retained messages is not available";
         } else if (a->is_will_outdated) {
             item->status = MQTT_WILL_OUTDATED;
-            item->why = "another client has retained a newer message";
         }
     }
     mqtt_publish_topic(t);
@@ -137,12 +154,14 @@ static void mqtt_admit_topic(struct topic_publish *t)
             item->why = "a retained message may have at most 1 MiB";
         }
         retained += mqtt_needs_admission(item);
+        if (mqtt_is_unretained_birth(t->store, item))
+            q.birth_name = mqtt_binary(item->message.topic);
         if (item->message.is_will && !item->status) {
             CHECK(t->count == 1);
             q.will_name = mqtt_binary(item->message.topic);
         }
     }
-    if (retained == 0 && q.will_name.len == 0) {
+    if (retained == 0 && q.will_name.len == 0 && q.birth_name.len == 0) {
         mqtt_publish_topic(t);
         return;
     }
@@ -152,10 +171,12 @@ static void mqtt_admit_topic(struct topic_publish *t)
     q.client_hash = crc32c(crc32c(0, c->who.principal.data, c->who.principal.len),
                            q.client_id, strlen(q.client_id));
     q.is_bridge = t->store->is_bridge;
-    q.will_topic_hash = t->store->will_topic_hash;
+    q.will_topic_hash = t->store->will.topic_hash;
+    q.will_hash = t->store->will.payload_hash;
+    q.silent_ms = t->store->silent_ms;
     q.age_ms = c->node->now.mono_ms - t->store->alive_ms;
     q.producer_id = t->store->producer != NULL ? t->store->producer->id : -1;
-    q.names = gateway_alloc(c, retained * sizeof *q.names);
+    q.names = gateway_alloc(c, retained * sizeof *q.names + 1);
     for (size_t i = 0; i < t->count; i++)
         if (mqtt_needs_admission(t->items[i]))
             q.names[q.n_names++] = mqtt_binary(t->items[i]->message.topic);

@@ -9,8 +9,15 @@
 enum { MQTT_RETAINED_MESSAGE_MAX = 1024 * 1024 }; /* payload and properties */
 extern uint32_t RETAINED_PAGE_BYTES; /* no further message is added to an answer */
 
-/* Another client has retained a message for the will's MQTT topic since `alive_ms`. */
+/* See retained/versions.h. */
 #define MQTT_WILL_OUTDATED STATUS_FENCED_INSTANCE
+
+/* Zero: there is no will. */
+struct mqtt_will_id {
+    uint32_t topic_hash, payload_hash;
+};
+
+struct mqtt_will_id mqtt_will_id_of(const struct mqtt_message *will);
 
 struct mqtt_submission {
     struct mqtt_message message;
@@ -32,9 +39,10 @@ struct mqtt_store {
     struct publish_producer *producer; /* or NULL */
     const char *client_id;
     bool is_bridge;
-    uint32_t will_topic_hash; /* of a bridge */
-    int64_t alive_ms;         /* mono: when the connection was last known to be alive */
-    bool is_delivered;        /* there may be subscribers */
+    struct mqtt_will_id will;
+    uint32_t silent_ms; /* of a will's connection, before `alive_ms` */
+    int64_t alive_ms;   /* mono: when the connection was last known to be alive */
+    bool is_delivered;  /* there may be subscribers */
     /* Or NULL. Runs when all batches are known, which then wait for mqtt_store_resume. */
     void (*planned)(struct mqtt_store *s);
     void (*then)(struct mqtt_store *s); /* once, perhaps inside mqtt_store_start */

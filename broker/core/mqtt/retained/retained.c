@@ -32,9 +32,10 @@ enum {
     WAIT_MS = MQTT_ASK_MS * 3 / 5,
     SWEEP_MS = 30000,
     OVERDRAFT_BYTES = 8 * 1024 * 1024, /* for other producers */
-    /* Parts of mqtt.retained.bytes.max: a reserve beyond it, and the most that a client
-     * may hold to use that. */
+    /* Parts of mqtt.retained.bytes.max. A reserve beyond it is for small changes of
+     * messages that are there, and half of it also for clients that hold little. */
     RESERVE_DIVISOR = 8,
+    SMALL_CHANGE_DIVISOR = 65536,
     SMALL_HOLDER_DIVISOR = 1024,
 };
 
@@ -106,16 +107,18 @@ static void follower_drop_changes(struct follower *f, size_t count)
                 f->count * sizeof(void *));
 }
 
-/* A client that fills the space leaves the reserve to those that hold little. */
-static bool follower_has_room(const struct follower *f, size_t cost, uint32_t client_hash)
+static bool follower_has_room(const struct follower *f, size_t cost, bool is_change,
+                              uint32_t client_hash)
 {
     const struct mqtt_retained_topic *t = follower_state(f);
     const size_t most = follower_bytes_max(f);
     const bool is_small =
         mqtt_retained_held_by(t, client_hash) + cost <= most / SMALL_HOLDER_DIVISOR;
     const size_t beyond = client_hash == 0 ? OVERDRAFT_BYTES
-                          : is_small       ? most / RESERVE_DIVISOR
-                                           : 0;
+                          : is_change && cost <= most / SMALL_CHANGE_DIVISOR
+                              ? most / RESERVE_DIVISOR
+                          : is_small ? most / RESERVE_DIVISOR / 2
+                                     : 0;
 
     return (t != NULL ? t->bytes : 0) + f->bytes + cost <= most + beyond &&
            mqtt_state_has_room(f->mc, f->bytes + cost, beyond > 0);
@@ -142,8 +145,7 @@ static int32_t follower_home(const struct follower *f, struct bytes name)
 
 /* A message without room removes the older one. */
 static void follower_retain(struct follower *f, struct mqtt_content content,
-                            const struct retained_version *version, bool is_restored,
-                            const char *client_id)
+                            const struct retained_version *version, const char *client_id)
 {
     const struct mqtt_retained_topic *t = follower_state(f);
     struct mqtt_message *m = &content.message;
@@ -151,14 +153,14 @@ static void follower_retain(struct follower *f, struct mqtt_content content,
     const size_t before = mqtt_retained_cost_of(t, m->topic);
 
     if (mqtt_versions_have_newer(&f->versions, t, m->topic, version,
-                                 follower_home(f, m->topic), is_restored)) {
+                                 follower_home(f, m->topic))) {
         MARK("a retained record is older than the retained message");
         return;
     }
     if (m->payload.len > 0 &&
         (m->payload.len + m->properties.len > MQTT_RETAINED_MESSAGE_MAX ||
-         (cost > before &&
-          !follower_has_room(f, cost - before, version->origin.client_hash)))) {
+         (cost > before && !follower_has_room(f, cost - before, before > 0,
+                                              version->origin.client_hash)))) {
         follower_report_full(f, m->topic, client_id);
         m->payload.len = 0;
     }
@@ -178,12 +180,14 @@ static void follower_on_record(struct mqtt_tail *tail, int32_t partition,
 
     if (r->header_count == 0 || !mqtt_record_is_retained(r))
         return;
+    /* Partitions are restored in any order. The backup's import has the other keys. */
     known = image_topic_by_id(tail->node->image, tail->topic_id);
+    if (known != NULL && known->is_restored && restore_has_marked(b) &&
+        partition != follower_home(f, r->key))
+        return;
     version = mqtt_versions_identify(&f->versions, follower_state(f), partition, b, r,
                                      node_stamp_time(tail->node), &client_id);
-    follower_retain(f, mqtt_content_of(r, &properties), &version,
-                    known != NULL && known->is_restored && restore_has_marked(b),
-                    client_id);
+    follower_retain(f, mqtt_content_of(r, &properties), &version, client_id);
     writer_release(&properties);
 }
 
@@ -304,13 +308,11 @@ static void follower_take_ends(struct follower *f, const struct offset_lookup *l
         return;
     f->is_started = true;
     for (int32_t i = 0; i < f->tail.count; i++) {
-        const bool is_known = (size_t)i < l->count;
+        const struct lookup_row row =
+            (size_t)i < l->count ? l->rows[i] : (struct lookup_row){0};
 
-        mqtt_tail_follow(&f->tail, i,
-                         is_known
-                             ? read_place_at(l->rows[i].offset, l->rows[i].previous_epoch)
-                             : read_place_at(0, 0),
-                         is_known);
+        mqtt_tail_follow(&f->tail, i, read_place_at(row.offset, row.previous_epoch),
+                         (size_t)i < l->count);
     }
     f->must_write = true;
 }
@@ -488,7 +490,7 @@ static void follower_import(struct follower *f, struct request *r)
         follower_retain(f, content,
                         &(struct retained_version){
                             .offset = -1, .timestamp_ms = q->messages[i]->timestamp_ms},
-                        true, NULL);
+                        NULL);
     }
     f->imported = f->added;
     TAILQ_INSERT_TAIL(&f->imports, r, link);

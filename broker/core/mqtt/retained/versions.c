@@ -10,11 +10,12 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-THRESHOLD(VERSIONS_MAX, 16 * 1024, 256); /* names */
+THRESHOLD(VERSIONS_MAX, 32 * 1024, 256); /* names */
 
 enum {
-    ADMISSION_MS = 10000,        /* others wait so long for a message to be stored */
-    REMOVAL_MS = 10 * 60 * 1000, /* a removal is remembered, unless there are many */
+    ADMISSION_MS = 10000, /* others wait so long for a message to be stored */
+    REMOVAL_MS =
+        10 * 60 * 1000, /* a removal or a birth is remembered, unless there are many */
     LOGGED_ID_BYTES = 48,
 };
 
@@ -31,7 +32,8 @@ struct name_state {
     struct siphash name;
 
     struct retained_version version;
-    uint64_t number; /* of its change; 0: there is no version */
+    uint64_t number;          /* of its change; 0: there is no version */
+    struct mqtt_origin birth; /* the latest one that was not retained */
     int64_t kept_until_ms;
 
     struct admission admissions[2]; /* of a device's old and new connection */
@@ -86,13 +88,18 @@ static uint32_t versions_producer_hash(int64_t producer_id)
     return crc32c(0, id, sizeof id);
 }
 
-/* A time in the future is from a wrong clock, and proves nothing. */
-static bool origin_outdates_will(const struct mqtt_origin *origin,
-                                 const struct mqtt_origin *will, int64_t wall_ms)
+/* `q` is for a will. A time in the future is from a wrong clock, and proves nothing. */
+static bool origin_outdates_will(const struct mqtt_origin *origin, bool is_retained,
+                                 const Leat__MqttRetainedRequest *q, int64_t wall_ms)
 {
-    return origin->producer_hash != will->producer_hash &&
-           origin->admitted_ms > will->admitted_ms && origin->admitted_ms <= wall_ms &&
-           !PLANT(100);
+    const int64_t age_ms = wall_ms - origin->admitted_ms;
+
+    if (origin->producer_hash == versions_producer_hash(q->producer_id) || age_ms < 0 ||
+        PLANT(100))
+        return false;
+    return origin->will_hash == q->will_hash
+               ? age_ms < q->age_ms + q->silent_ms
+               : is_retained && q->n_names > 0 && age_ms < q->age_ms;
 }
 
 /* NULL if no record of that producer is expected. */
@@ -107,16 +114,16 @@ static struct admission *admission_of(struct name_state *s, uint32_t producer_ha
 
 /* A message waits for another producer's will, and a will for what would outdate it. */
 static bool admission_must_wait(const struct name_state *s,
-                                const struct mqtt_origin *origin, bool is_will,
-                                struct instant now)
+                                const Leat__MqttRetainedRequest *q, struct instant now)
 {
     for (size_t i = 0; s != NULL && i < 2; i++) {
         const struct admission *other = &s->admissions[i];
 
         if (other->unread > 0 && now.mono_ms < other->awaited_until_ms &&
-            other->origin.producer_hash != origin->producer_hash &&
-            (other->is_will ||
-             (is_will && origin_outdates_will(&other->origin, origin, now.wall_ms))))
+            (q->will_name.len > 0
+                 ? origin_outdates_will(&other->origin, true, q, now.wall_ms)
+                 : other->is_will && other->origin.producer_hash !=
+                                         versions_producer_hash(q->producer_id)))
             return true;
     }
     return false;
@@ -128,47 +135,69 @@ static void admission_add(struct name_state *s, struct admission next)
 {
     struct admission *all = s->admissions,
                      *place = admission_of(s, next.origin.producer_hash);
+    const bool is_second_older = all[1].origin.admitted_ms < all[0].origin.admitted_ms;
 
     if (place != NULL)
         next.unread += place->unread;
     else
-        place = &all[all[0].unread > 0 &&
-                     (all[1].unread == 0 ||
-                      all[1].origin.admitted_ms < all[0].origin.admitted_ms)];
+        place = &all[all[0].unread > 0 && (all[1].unread == 0 || is_second_older)];
     *place = next;
+}
+
+static bool versions_outdate_will(const struct mqtt_versions *all,
+                                  const struct mqtt_retained_topic *t,
+                                  const Leat__MqttRetainedRequest *q, int64_t wall_ms)
+{
+    const struct retained_version *latest =
+        versions_latest(all, t, mqtt_bytes(q->will_name));
+    const struct name_state *s = versions_find(all, mqtt_bytes(q->will_name));
+
+    return (latest != NULL && origin_outdates_will(&latest->origin, true, q, wall_ms)) ||
+           (s != NULL && origin_outdates_will(&s->birth, false, q, wall_ms));
+}
+
+static struct mqtt_origin versions_origin_of(const Leat__MqttRetainedRequest *q,
+                                             ProtobufCBinaryData name, int64_t wall_ms)
+{
+    const bool is_birth =
+        q->will_hash != 0 && crc32c(0, name.data, name.len) == q->will_topic_hash;
+    const bool has_time = q->will_name.len == 0 && (is_birth || !q->is_bridge);
+
+    return (struct mqtt_origin){has_time ? wall_ms - q->age_ms : 0,
+                                versions_producer_hash(q->producer_id),
+                                is_birth ? q->will_hash : 0, q->client_hash};
 }
 
 void mqtt_versions_admit(struct mqtt_versions *all, const struct mqtt_retained_topic *t,
                          const Leat__MqttRetainedRequest *q, struct instant now,
                          Leat__MqttRetainedResponse *a)
 {
-    const struct bytes will_name = mqtt_bytes(q->will_name);
-    const struct retained_version *latest =
-        will_name.len > 0 ? versions_latest(all, t, will_name) : NULL;
-    const struct mqtt_origin origin = {
-        now.wall_ms - q->age_ms, versions_producer_hash(q->producer_id), q->client_hash};
-    struct admission next = {origin, 1, will_name.len > 0,
+    struct admission next = {.unread = 1,
+                             .is_will = q->will_name.len > 0,
                              .awaited_until_ms = now.mono_ms + ADMISSION_MS};
+    struct name_state *s;
 
-    a->is_will_outdated =
-        latest != NULL && origin_outdates_will(&latest->origin, &origin, now.wall_ms);
-    if (next.is_will)
-        a->must_wait =
-            !a->is_will_outdated &&
-            admission_must_wait(versions_find(all, will_name), &origin, true, now);
-    for (size_t i = 0; !next.is_will && i < q->n_names; i++)
-        a->must_wait |= admission_must_wait(versions_find(all, mqtt_bytes(q->names[i])),
-                                            &origin, false, now);
+    a->is_will_outdated = next.is_will && versions_outdate_will(all, t, q, now.wall_ms);
+    if (a->is_will_outdated)
+        return;
+    a->must_wait = admission_must_wait(
+        versions_find(all, mqtt_bytes(next.is_will ? q->will_name : q->birth_name)), q,
+        now);
+    for (size_t i = 0; i < q->n_names; i++)
+        a->must_wait |=
+            admission_must_wait(versions_find(all, mqtt_bytes(q->names[i])), q, now);
+    if (a->must_wait)
+        return;
     (void)snprintf(next.client_id, sizeof next.client_id, "%s", q->client_id);
-    for (size_t i = 0; !a->must_wait && !a->is_will_outdated && i < q->n_names; i++) {
-        struct name_state *s = versions_add(all, mqtt_bytes(q->names[i]));
-        const bool is_copy =
-            q->is_bridge &&
-            crc32c(0, q->names[i].data, q->names[i].len) != q->will_topic_hash;
-
-        next.origin.admitted_ms = is_copy ? 0 : origin.admitted_ms;
-        if (s != NULL)
+    for (size_t i = 0; i < q->n_names; i++) {
+        next.origin = versions_origin_of(q, q->names[i], now.wall_ms);
+        if ((s = versions_add(all, mqtt_bytes(q->names[i]))) != NULL)
             admission_add(s, next);
+    }
+    if (q->birth_name.len > 0 &&
+        (s = versions_add(all, mqtt_bytes(q->birth_name))) != NULL) {
+        s->birth = versions_origin_of(q, q->birth_name, now.wall_ms);
+        s->kept_until_ms = now.mono_ms + REMOVAL_MS;
     }
 }
 
@@ -200,24 +229,24 @@ struct retained_version mqtt_versions_identify(struct mqtt_versions *all,
         replaced->origin.admitted_ms <= now.wall_ms) {
         v.origin.admitted_ms = replaced->origin.admitted_ms;
         v.origin.producer_hash = replaced->origin.producer_hash;
+        v.origin.will_hash = replaced->origin.will_hash;
     }
     return v;
 }
 
 bool mqtt_versions_have_newer(const struct mqtt_versions *all,
                               const struct mqtt_retained_topic *t, struct bytes name,
-                              const struct retained_version *v, int32_t home,
-                              bool is_restored)
+                              const struct retained_version *v, int32_t home)
 {
     const struct retained_version *latest =
-        is_restored || v->partition != home ? versions_latest(all, t, name) : NULL;
+        v->offset < 0 || v->partition != home ? versions_latest(all, t, name) : NULL;
 
     if (latest == NULL ||
         (latest->partition == v->partition && latest->offset >= 0 && v->offset >= 0))
         return false;
-    return v->timestamp_ms < latest->timestamp_ms ||
-           (v->timestamp_ms == latest->timestamp_ms && v->offset >= 0 &&
-            (latest->partition == home || latest->offset < 0));
+    const bool wins_tie = latest->partition == home || latest->offset < 0;
+
+    return v->timestamp_ms < latest->timestamp_ms + (wins_tie && v->offset >= 0);
 }
 
 void mqtt_versions_put(struct mqtt_versions *all, const struct mqtt_retained *change,
@@ -230,7 +259,8 @@ void mqtt_versions_put(struct mqtt_versions *all, const struct mqtt_retained *ch
         return;
     s->version = change->version;
     s->number = number;
-    s->kept_until_ms = change->content.message.payload.len == 0 ? now_ms + REMOVAL_MS : 0;
+    if (change->content.message.payload.len == 0)
+        s->kept_until_ms = now_ms + REMOVAL_MS;
 }
 
 bool mqtt_versions_are_many(const struct mqtt_versions *all)

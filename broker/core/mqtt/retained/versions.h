@@ -1,18 +1,19 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Decides whether a message may replace the retained one of its MQTT topic: only if it is
- * not older.
+ * Keeps an older message from replacing a newer one of its MQTT topic.
  *
- *   - Records of one partition are ordered by their offsets. A record in its key's
- * present partition is the newest. Other records, and restored ones, go by their
- * timestamps.
- *   - A client's message or will is as old as the time when its connection was last known
- *     to be alive, by the coordinator's clock. A will is dropped if another session has
- *     retained a later message. A bridge's messages may be old copies, and count only
- *     on the MQTT topic of its own will.
+ * Records of one partition are ordered by their offsets, and a record in its key's
+ * present partition is the newest. Other records go by their timestamps.
+ *
+ * A will is dropped, by the coordinator's clock, if another session
+ *   1. has the same will, and has published on its MQTT topic since the last input of the
+ *      will's connection: the device has returned with another client id; or
+ *   2. has retained a message there since that connection was last known to be open, and
+ * the will is retained. Wills and a bridge's copies do not count.
  *
  * The table has the versions that are applied. This file adds those that are admitted or
- * read but not applied yet, and recent removals. Only a coordinator has them. */
+ * read but not applied yet, recent removals, and births that were not retained. Only a
+ * coordinator has them. */
 #pragma once
 
 #include "broker/core/mqtt/sessions/table.h"
@@ -43,8 +44,7 @@ struct retained_version mqtt_versions_identify(struct mqtt_versions *all,
  */
 bool mqtt_versions_have_newer(const struct mqtt_versions *all,
                               const struct mqtt_retained_topic *t, struct bytes name,
-                              const struct retained_version *v, int32_t home,
-                              bool is_restored);
+                              const struct retained_version *v, int32_t home);
 
 /* `change` replaces its name's version, and is applied as the change with that number. */
 void mqtt_versions_put(struct mqtt_versions *all, const struct mqtt_retained *change,

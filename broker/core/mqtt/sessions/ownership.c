@@ -368,13 +368,22 @@ static void connect_on_prepared(struct operation *op)
     mqtt_start_connect(op);
 }
 
+static bool session_may_be_evicted(const struct mqtt_session *s)
+{
+    return s != NULL && s->state->owner == NULL && s->state->will == NULL &&
+           !s->state->has_intents && s->state->expiry_s > 0;
+}
+
 /* A session that still fences a connection ends, but keeps its producer epoch. */
 static void session_start_eviction(struct operation *op)
 {
     const struct mqtt_session *s = session_of(op);
     Leat__MqttSession next;
 
-    CHECK(s != NULL && s->state->owner == NULL);
+    if (!session_may_be_evicted(s)) { /* another operation of its client id came first */
+        operation_finish(op);
+        return;
+    }
     next = *s->state;
     next.expiry_s = 0;
     next.progress = (ProtobufCBinaryData){0};
@@ -406,20 +415,26 @@ static bool session_reserve_room(struct operation *op, size_t bytes)
            operation_reserve(op, MEMORY_MQTT, bytes);
 }
 
-/* At the limit, a session that is offline and holds nothing makes room. */
+/* At the limit, a session that is offline and holds nothing makes room. So does the one
+ * that the device had before it got a login, which any client could have ended. */
 static bool connect_admit_session(struct operation *op, size_t bytes)
 {
     struct mqtt_coordinator *mc = op->replica->mqtt;
+    const struct mqtt_session *former =
+        mqtt_session_find(mc, mqtt_client_id_of(op), ACL_ANONYMOUS);
 
     if (session_reserve_room(op, bytes))
         return true;
+    if (session_may_be_evicted(former)) {
+        mqtt_enqueue_for_session(mc, former, session_start_eviction);
+        return true;
+    }
     for (size_t left = mc->table->sessions.count, looks = 0;
          left > 0 && looks < EVICTION_LOOKS; left--) {
         const struct mqtt_session *s = session_next_candidate(mc);
         const Leat__MqttProgress *p;
 
-        if (s->state->owner != NULL || s->state->will != NULL || s->state->has_intents ||
-            s->state->expiry_s == 0 ||
+        if (!session_may_be_evicted(s) ||
             mqtt_has_operation(mc, mqtt_session_client_id(s->state)))
             continue;
         looks++;
@@ -600,6 +615,7 @@ void mqtt_start_update(struct operation *op)
         next.will = q->keeps_will ? next.will : NULL;
         next.expiry_s = q->expiry_s;
         next.is_unsettled |= q->is_unsettled;
+        next.silent_ms = q->silent_ms;
         next.ended_ago_ms =
             q->ended_ago_ms + (uint32_t)(s->heard_ms - op->request->arrived.mono_ms);
         session_go_offline(op, next, q->will_grace_ms, session_on_stored);

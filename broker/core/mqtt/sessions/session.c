@@ -301,11 +301,10 @@ static void session_send_update(struct mqtt_client *c)
     q.has_new_filters = c->subscriber.save > s->saved;
     q.ends = ends;
     q.keeps_will = c->keeps_will;
-    if (ends && c->keeps_will)
-        q.ended_ago_ms =
-            (uint32_t)(c->node->now.mono_ms - (c->error.reason == MQTT_KEEP_ALIVE_TIMEOUT
-                                                   ? c->heard_ms
-                                                   : c->ended_ms));
+    if (ends && c->keeps_will) {
+        q.ended_ago_ms = (uint32_t)(c->node->now.mono_ms - c->ended_ms);
+        q.silent_ms = (uint32_t)(c->ended_ms - c->heard_ms);
+    }
     q.expiry_s = s->expiry_s;
     q.is_unsettled = c->producer.is_unsettled;
     q.will_grace_ms =

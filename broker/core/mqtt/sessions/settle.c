@@ -113,7 +113,12 @@ static void settle_on_will_stored(struct mqtt_store *store)
                : st                     ? METRIC_MQTT_ERRORS
                                         : METRIC_MQTT_WILLS,
                1);
-    if (st)
+    if (st == MQTT_WILL_OUTDATED)
+        node_log(n, LOG_LEVEL_INFO, "mqtt.will_outdated",
+                 "the will of the client %.256s at %s is dropped: its MQTT topic has a "
+                 "newer message",
+                 store->client_id, j->session->state->client->host);
+    else if (st)
         node_log(n, LOG_LEVEL_WARN, "mqtt.refused",
                  "the will of the client %.256s at %s is not stored: %s",
                  store->client_id, j->session->state->client->host, j->will.why);
@@ -149,6 +154,8 @@ static void settle_store_will(struct gateway_call *c)
         .producer = &j->producer,
         .client_id = gateway_text(c, bytes_of(mqtt_session_client_id(state))),
         .alive_ms = j->session->offline_ms - state->ended_ago_ms,
+        .silent_ms = state->silent_ms,
+        .will = mqtt_will_id_of(m),
         .is_delivered = state->will->is_delivered,
         .then = settle_on_will_stored};
     mqtt_store_start(&j->store);

@@ -149,6 +149,7 @@ void mqtt_retained_to_wire(const struct mqtt_retained *m, Leat__MqttMessage *out
     out->timestamp_ms = m->version.timestamp_ms;
     out->admitted_ms = m->version.origin.admitted_ms;
     out->producer_hash = m->version.origin.producer_hash;
+    out->will_hash = m->version.origin.will_hash;
     out->client_hash = m->version.origin.client_hash;
 }
 
@@ -231,11 +232,11 @@ static void table_put_retained(struct mqtt_retained_topic *t, const Leat__MqttMe
         memmove((void *)(t->messages + at + 1), (void *)(t->messages + at),
                 (t->count++ - at) * sizeof(void *));
     t->messages[at] = mqtt_retained_new(
-        &content,
-        &(struct retained_version){m->partition,
-                                   m->offset,
-                                   m->timestamp_ms,
-                                   {m->admitted_ms, m->producer_hash, m->client_hash}});
+        &content, &(struct retained_version){
+                      m->partition,
+                      m->offset,
+                      m->timestamp_ms,
+                      {m->admitted_ms, m->producer_hash, m->will_hash, m->client_hash}});
     table_count_retained(t, t->messages[at], 1);
 }
 

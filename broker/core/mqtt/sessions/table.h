@@ -31,6 +31,7 @@ struct mqtt_origin {
      * none), and its producer. */
     int64_t admitted_ms;
     uint32_t producer_hash;
+    uint32_t will_hash;   /* of that message's client, if its will has this name; or 0 */
     uint32_t client_hash; /* of this message's user and client id; 0: unknown */
 };
 

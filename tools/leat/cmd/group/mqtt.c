@@ -132,6 +132,23 @@ int run_mqtt_describe(struct invocation *i)
     return EXIT_DONE;
 }
 
+/* False also if the sessions cannot be listed. */
+static bool mqtt_id_has_several_users(struct invocation *i, const char *id)
+{
+    const leat_mqtt_session_row *row;
+    leat_reply *reply;
+    leat_error error;
+    size_t count = 0;
+
+    if (leat_mqtt_sessions_list(session_client(i->session), &reply,
+                                session_timeout_ms(i->session), &error) != LEAT_OK)
+        return false;
+    for (size_t at = 0; (row = leat_reply_mqtt_session(reply, at)) != NULL; at++)
+        count += strcmp(row->client_id, id) == 0;
+    leat_reply_free(reply);
+    return count > 1;
+}
+
 int run_mqtt_delete(struct invocation *i)
 {
     char room[SHORT_ID_BYTES];
@@ -144,6 +161,13 @@ int run_mqtt_delete(struct invocation *i)
 
     if (code != EXIT_DONE)
         return code;
+    if (!flag_given(i, "user") && mqtt_id_has_several_users(i, id)) {
+        leat_reply_free(reply);
+        return fail(i->output, EXIT_REFUSED,
+                    "several users have a session for %s: see 'leat mqtt list', and "
+                    "choose one with --user",
+                    shown);
+    }
     row = leat_reply_mqtt_session(reply, 0);
     code = change_confirm(
         i, &go, "delete the MQTT session of %s with %zu %s%s (user %s)", shown,

@@ -582,7 +582,7 @@ START_TEST(an_isolated_broker_sends_clients_away_once_it_has_nothing_to_deliver)
     ask_fetch(w, &(struct ask_fetch){
                      .topic = "t", .offsets = {1}, .count = 1, .max_bytes = 1000});
     fake_wire_run(w);
-    ck_assert(is_isolated == (strstr(fake_wire_said(w), "NOT_LEADER") != NULL));
+    ck_assert_ptr_nonnull(strstr(fake_wire_said(w), "NOT_LEADER"));
     lose_controller(expired_ms + GRACE_CLIENT);
     fetch(11, &(struct ask){.offset = 1, .max_bytes = 1000}, 1, 0, 1000);
     ck_assert(is_isolated == was_sent_away());

@@ -28,6 +28,7 @@ foreach name, wraps : {
   'test_client': [],
   'delivery/test_delivery_memory': [],
   'delivery/test_hub': '-Wl,--wrap=gateway_payload,--wrap=iterate_begin,--wrap=restore_has_marked,--wrap=mqtt_position_get',
+  'delivery/test_cursors': [],
   'delivery/test_order': [],
   'delivery/test_scan': '-Wl,--wrap=mqtt_match_record',
   'publishing/test_inbox': [],

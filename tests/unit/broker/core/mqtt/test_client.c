@@ -310,9 +310,25 @@ START_TEST(an_unchanged_session_is_not_saved_again)
 }
 END_TEST
 
+START_TEST(a_refusal_that_waits_for_earlier_messages_is_known_to_the_host)
+{
+    struct device *d = CONNECT("a");
+
+    fleet_hold_disk(fleet, LEADER, true);
+    PUBLISH(d, "t", "x", .qos = 1);
+    cluster_settle();
+    ck_assert_ptr_null(mqtt_client_pending_refusal(d->client));
+    device_send(d, MQTT_PINGRESP << 4, LITERAL(""));
+    ck_assert_str_eq(mqtt_client_pending_refusal(d->client), "unexpected MQTT packet");
+    fleet_hold_disk(fleet, LEADER, false);
+    EXPECT(d, "PUBACK#1; DISCONNECT 82; closed");
+}
+END_TEST
+
 void add_tests(TCase *tc)
 {
     tcase_add_checked_fixture(tc, cluster_setup, cluster_teardown);
+    tcase_add_test(tc, a_refusal_that_waits_for_earlier_messages_is_known_to_the_host);
     tcase_add_test(tc, connack_names_the_limits_a_shortened_expiry_and_an_assigned_id);
     tcase_add_test(tc, a_bad_packet_ends_the_connection_after_the_messages_before_it);
     tcase_add_test(tc, disconnect_sets_the_expiry_up_to_the_maximum);

@@ -185,6 +185,12 @@ static void expect_known(const struct scene *s, int32_t next)
     ck_assert_int_eq(ask_for(s, 7, next - 10), STATUS_DUPLICATE_SEQUENCE);
     ck_assert_int_eq(ask_for(s, 7, next - 12), STATUS_OUT_OF_ORDER_SEQUENCE);
     ck_assert_int_eq(ask_for(s, 7, next), STATUS_OK);
+    for (int32_t ahead = -12; ahead <= 12; ahead += 24)
+        ck_assert_int_eq(
+            log_has_passed_batch(
+                s->logs[0].log,
+                &(struct batch){.producer_id = 7, .base_sequence = next + ahead}),
+            ahead < 0);
 }
 
 /* A log knows all its producers, trimmed or not; one that begins in the middle is told of

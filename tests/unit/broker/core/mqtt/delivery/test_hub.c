@@ -168,6 +168,19 @@ START_TEST(deleted_records_are_counted_as_skipped)
 }
 END_TEST
 
+START_TEST(the_start_of_a_restored_topic_is_no_loss)
+{
+    cluster_drop(cluster_subscribe(CONNECT("a", .expiry_s = HOUR_S), "t", 1));
+    STORE("t", "before the backup's start", .qos = 1);
+    ask_trim(fleet_wire(fleet, COORDINATOR), "mqtt", 0, 1);
+    cluster_pass_ms(1000);
+    image_topic(cluster_node(GATEWAY)->image, bytes_of("mqtt"))->is_restored = true;
+    STORE("t", "x", .qos = 1);
+    EXPECT(OPEN("a", .expiry_s = HOUR_S), "CONNACK present; PUBLISH#1025 q1 t=x");
+    ck_assert_uint_eq(cluster_metric(GATEWAY, METRIC_MQTT_SKIPPED), 0);
+}
+END_TEST
+
 static void lose_last_batch(void)
 {
     fleet_stop(fleet, LEADER);
@@ -367,6 +380,7 @@ void add_tests(TCase *tc)
     tcase_add_test(tc,
                    a_record_is_delivered_if_its_key_is_a_name_that_belongs_in_its_topic);
     tcase_add_test(tc, restored_records_are_not_delivered);
+    tcase_add_test(tc, the_start_of_a_restored_topic_is_no_loss);
     tcase_add_test(tc, new_partitions_and_a_recreated_topic_are_read_from_their_start);
     tcase_add_test(tc, a_fetch_from_a_former_leader_is_given_up_before_its_timeout);
     tcase_add_loop_test(tc, deleted_records_are_counted_as_skipped, 0, 2);

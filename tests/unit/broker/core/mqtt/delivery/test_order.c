@@ -94,15 +94,17 @@ START_TEST(retained_messages_come_after_the_backlog_and_before_later_records)
 {
     struct device *d;
 
-    go_offline("t");
+    go_offline("t/#");
     store_filler(0);
     STORE("t", "offline", .qos = 1, .retain = true);
     STORE("t", "online", .retain = true);
     STORE("t", "not kept");
+    STORE("t/other", "not kept", .retain = true);
+    STORE("t/other", "", .retain = true);
     store_filler(0);
     LOSE(relay_request);
     EXPECT(d = RESUME(), "CONNACK present");
-    device_subscribe(d, "t", 1, 0);
+    device_subscribe(d, "t/#", 1, 0);
     d->is_blocked = true;
     cluster_lose(NULL);
     EXPECT(d, "SUBACK 1");

@@ -190,7 +190,7 @@ START_TEST(an_unacknowledged_retained_message_is_saved_or_read_again)
     LOSE(mqtt_retained_request);
     EXPECT(d = RESUME(), "CONNACK present; PUBLISH#1 q1 dup retain a=small");
     cluster_lose(NULL);
-    EXPECT(d, "PUBLISH#2 q2 dup retain b=<600>; PUBLISH#1029 q1 c=replaced; PUBLISH d=");
+    EXPECT(d, "PUBLISH#2 q2 dup retain b=<600>; PUBLISH#1029 q1 c=replaced");
 }
 END_TEST
 

@@ -122,6 +122,19 @@ START_TEST(a_client_that_fills_the_space_leaves_a_reserve_to_others)
 }
 END_TEST
 
+START_TEST(a_small_change_of_a_retained_message_fits_when_the_space_is_full)
+{
+    struct device *d = CONNECT("hub");
+
+    cluster_configure("mqtt.retained.bytes.max", "204800");
+    PUBLISH(d, "t", text_of_length(204711), .qos = 1, .retain = true);
+    EXPECT(d, "PUBACK#1");
+    PUBLISH(d, "t", text_of_length(204714 + (size_t)_i), .qos = 1, .retain = true);
+    EXPECT(d, "PUBACK#2");
+    EXPECT(new_subscriber("t"), _i ? "SUBACK 0" : "SUBACK 0; PUBLISH retain t=<204714>");
+}
+END_TEST
+
 static const char *import_message(const char *name, const char *payload, int64_t ahead_ms,
                                   struct bytes properties)
 {
@@ -281,7 +294,7 @@ START_TEST(records_of_different_partitions_are_retained_in_their_order)
         {"1", 3, 1, 0, false, "SUBACK 0; PUBLISH retain t=2"},
         {"1", 1, 1, -20000, false, "SUBACK 0; PUBLISH retain t=2"},
         {"1", 1, 3, -20000, false, "SUBACK 0; PUBLISH retain t=2"},
-        {"1", 1, 3, -20000, true, "SUBACK 0; PUBLISH retain t=1"},
+        {"", 3, 1, 0, true, "SUBACK 0"},
     };
     struct device *d = CONNECT("a");
 
@@ -350,6 +363,8 @@ void add_tests(TCase *tc)
     tcase_add_test(tc, a_message_without_room_is_stored_and_reported_but_not_retained);
     tcase_add_test(tc, a_client_that_fills_the_space_leaves_a_reserve_to_others);
     tcase_add_test(tc, an_import_replaces_no_newer_message_and_is_not_delivered);
+    tcase_add_loop_test(
+        tc, a_small_change_of_a_retained_message_fits_when_the_space_is_full, 0, 2);
     tcase_add_test(tc, an_import_says_what_it_cannot_retain);
     tcase_add_test(tc, a_retained_message_above_one_mebibyte_is_refused);
     tcase_add_test(tc, a_stored_message_without_room_removes_the_older_one);

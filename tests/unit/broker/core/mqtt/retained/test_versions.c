@@ -61,7 +61,7 @@ START_TEST(a_device_that_returns_with_a_new_id_stays_online_until_it_dies)
     second = connect_online("second", LEADER);
     expect_state("will=online", 2);
     ASSERT_CONTAINS(fake_wire_logged(fleet_wire(fleet, COORDINATOR)),
-                    "mqtt.refused: the will of the client first at ");
+                    "mqtt.will_outdated: the will of the client first at ");
     cluster_drop(second);
     expect_state("will=offline", 3);
 }
@@ -100,7 +100,7 @@ START_TEST(a_late_will_does_not_replace_the_message_of_any_other_client)
 }
 END_TEST
 
-START_TEST(a_connection_that_times_out_was_last_alive_at_its_last_packet)
+START_TEST(a_device_that_returns_before_its_keep_alive_expires_stays_online)
 {
     struct device *first =
         CONNECT("first", .will = "offline", .will_retain = true, .keep_alive_s = 2);
@@ -110,6 +110,29 @@ START_TEST(a_connection_that_times_out_was_last_alive_at_its_last_packet)
     if (_i)
         device_send(first, MQTT_PINGREQ << 4, LITERAL(""));
     expect_state(_i ? "will=offline" : "will=online", 1 + _i);
+}
+END_TEST
+
+START_TEST(a_will_follows_what_others_retained_before_its_keep_alive_expired)
+{
+    CONNECT("heater", .will = "offline", .will_retain = true, .keep_alive_s = 2);
+    STORE("will", "online", .retain = true);
+    expect_state("will=offline", 2);
+}
+END_TEST
+
+/* The second device has the same will, or another one. */
+START_TEST(a_birth_that_is_not_retained_outdates_only_the_same_will)
+{
+    struct device *second;
+
+    CONNECT("first", .will = "offline");
+    drain_gateway();
+    second =
+        CONNECT("second", .broker = LEADER, .will = _i ? "second offline" : "offline");
+    PUBLISH(second, "will", "online", .qos = 1);
+    EXPECT(second, "PUBACK#1");
+    expect_state("SUBACK 0", 1 + _i);
 }
 END_TEST
 
@@ -126,7 +149,7 @@ START_TEST(a_will_replaces_what_another_client_retained_while_it_was_connected)
 {
     skew_clock(_i);
     connect_online("first", GATEWAY);
-    connect_online("second", LEADER);
+    publish_online(CONNECT("second", .broker = LEADER, .will = "second offline"));
     drain_gateway();
     expect_state("will=offline", 3);
 }
@@ -145,7 +168,7 @@ END_TEST
 
 START_TEST(a_new_coordinator_knows_which_message_is_newer)
 {
-    struct device *second = connect_device("second", LEADER);
+    struct device *second = CONNECT("second", .broker = LEADER);
 
     connect_online("first", GATEWAY);
     if (_i == 0)
@@ -205,14 +228,14 @@ START_TEST(a_late_will_without_the_retain_flag_is_dropped_too)
 }
 END_TEST
 
-START_TEST(an_older_will_does_not_replace_a_newer_one)
+START_TEST(a_will_does_not_outdate_another)
 {
     struct device *second = connect_device("second", LEADER);
 
     connect_device("first", GATEWAY);
     drain_gateway();
     cluster_drop(second);
-    expect_state("will=offline", 1);
+    expect_state("will=offline", 2);
 }
 END_TEST
 
@@ -285,16 +308,19 @@ void add_tests(TCase *tc)
                         3);
     tcase_add_loop_test(tc, a_late_will_does_not_replace_the_message_of_any_other_client,
                         0, 4);
-    tcase_add_loop_test(tc, a_connection_that_times_out_was_last_alive_at_its_last_packet,
-                        0, 2);
+    tcase_add_loop_test(
+        tc, a_device_that_returns_before_its_keep_alive_expires_stays_online, 0, 2);
     tcase_add_test(tc, a_late_will_does_not_undo_a_removal);
+    tcase_add_test(tc, a_will_follows_what_others_retained_before_its_keep_alive_expired);
+    tcase_add_loop_test(tc, a_birth_that_is_not_retained_outdates_only_the_same_will, 0,
+                        2);
     tcase_add_loop_test(tc, a_new_coordinator_knows_which_message_is_newer, 0, 2);
     tcase_add_loop_test(tc, the_will_from_a_failed_broker_replaces_only_older_messages, 0,
                         4);
     tcase_add_test(tc, the_end_of_a_connection_counts_from_before_it_is_saved);
     tcase_add_test(tc, a_delayed_empty_will_clears_no_newer_message);
     tcase_add_test(tc, a_late_will_without_the_retain_flag_is_dropped_too);
-    tcase_add_test(tc, an_older_will_does_not_replace_a_newer_one);
+    tcase_add_test(tc, a_will_does_not_outdate_another);
     tcase_add_test(tc, a_delayed_message_of_its_own_connection_does_not_renew_a_will);
     tcase_add_test(tc, a_late_will_stays_outdated_after_the_newer_connection_has_ended);
     tcase_add_test(tc, a_will_waits_for_a_message_that_is_being_stored);

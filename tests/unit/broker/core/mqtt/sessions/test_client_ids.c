@@ -46,6 +46,36 @@ START_TEST(users_with_one_client_id_have_separate_sessions)
 }
 END_TEST
 
+START_TEST(at_the_limit_a_login_replaces_the_anonymous_session_of_its_id)
+{
+    cluster_configure("mqtt.sessions.max", "16");
+    cluster_drop(cluster_subscribe(
+        CONNECT("a", .principal = ACL_ANONYMOUS, .expiry_s = HOUR_S), "t", 1));
+    cluster_drop(cluster_subscribe(CONNECT("a", .expiry_s = HOUR_S), "t", 1));
+    EXPECT(OPEN("a", .principal = BOB, .expiry_s = HOUR_S), "CONNACK 97; closed");
+}
+END_TEST
+
+START_TEST(an_anonymous_session_that_has_returned_is_not_evicted)
+{
+    struct device *login, *back;
+
+    cluster_configure("mqtt.sessions.max", "16");
+    cluster_drop(cluster_subscribe(
+        CONNECT("a", .principal = ACL_ANONYMOUS, .expiry_s = HOUR_S), "t", 1));
+    fleet_hold_disk(fleet, COORDINATOR, true);
+    OPEN("a", .principal = BOB); /* the next two wait behind it */
+    cluster_settle();
+    login = OPEN("a", .expiry_s = HOUR_S);
+    cluster_settle();
+    back = OPEN("a", .principal = ACL_ANONYMOUS, .expiry_s = HOUR_S);
+    cluster_settle();
+    fleet_hold_disk(fleet, COORDINATOR, false);
+    EXPECT(login, "CONNACK");
+    EXPECT(back, "CONNACK present");
+}
+END_TEST
+
 START_TEST(another_user_neither_triggers_nor_cancels_a_will)
 {
     struct device *d = CONNECT("a", .will = "gone", .will_delay_s = 2, .expiry_s = 9);
@@ -118,6 +148,8 @@ END_TEST
 void add_tests(TCase *tc)
 {
     tcase_add_checked_fixture(tc, cluster_setup, cluster_teardown);
+    tcase_add_test(tc, an_anonymous_session_that_has_returned_is_not_evicted);
+    tcase_add_test(tc, at_the_limit_a_login_replaces_the_anonymous_session_of_its_id);
     tcase_add_loop_test(tc, users_with_one_client_id_have_separate_sessions, 0, 2);
     tcase_add_loop_test(tc, another_user_neither_triggers_nor_cancels_a_will, 0, 2);
     tcase_add_test(tc, only_the_user_who_reserved_a_client_id_has_its_topics);
