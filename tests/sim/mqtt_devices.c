@@ -200,6 +200,7 @@ static void device_send_numbered(struct device *d, struct outgoing *o)
     int number = o->sent.original;
 
     o->sent.connection = d->connection;
+    o->sent.is_bridged = d->is_bridge && o->sent.name != d->will_name;
     if (is_duplicate && o->sent.qos == 2)
         mqtt_ledger_repeat(d->all->ledger, number, d->connection);
     else

@@ -295,6 +295,7 @@ void mqtt_ledger_connect(struct mqtt_ledger *l, int connection,
 void mqtt_ledger_accept(struct mqtt_ledger *l, int connection)
 {
     l->packets[connection].is_accepted = true;
+    l->packets[connection].accepted_at = l->oracle->world->now;
 }
 
 void mqtt_ledger_expect_will(struct mqtt_ledger *l, int connection)

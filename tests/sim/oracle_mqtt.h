@@ -27,7 +27,7 @@ struct mqtt_sent {
     int client;   /* numbers the pairs of client id and user, over all devices */
     int original; /* the first packet with this message; 0: this one */
     uint8_t qos;
-    bool is_retained, is_will;
+    bool is_retained, is_will, is_bridged;
 };
 
 /* The broker's side of a connection. Its link keeps it up to date. */

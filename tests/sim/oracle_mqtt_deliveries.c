@@ -19,15 +19,14 @@ static bool ledger_name_has_transactions(const struct mqtt_ledger *l, int name)
 
 /* ---- Q3 ---- */
 
-/* An earlier connection may have been sent the message, which QoS 0 does not repeat. */
-static bool ledger_may_have_sent_earlier(const struct mqtt_ledger *l,
-                                         const struct packet *p, int connection)
+/* Messages of QoS 0 are not kept for a later connection. Brokers go by their clocks. */
+static bool ledger_precedes_connection(const struct mqtt_ledger *l,
+                                       const struct packet *p, int connection)
 {
-    for (int i = l->packets[connection].previous_connection; i > 0;
-         i = l->packets[i].previous_connection)
-        if (l->packets[i].lifetime->last_served >= p->sent_at)
-            return true;
-    return false;
+    const moment skew = (l->clocks.most_ms - l->clocks.least_ms + 1) * MILLISECOND;
+
+    return l->packets[connection].previous_connection > 0 &&
+           p->sent_at <= l->packets[connection].accepted_at + skew;
 }
 
 /* Whether the subscriber, now on `connection`, can go without the packet. */
@@ -40,7 +39,7 @@ static bool ledger_is_settled(const struct mqtt_ledger *l, int packet, int subsc
     return p->got[subscriber] == s->session ||
            p->end <= oracle_deleted_before(l->oracle, p->partition) ||
            (s->is_bridge && p->sent.client == s->client) ||
-           (p->sent.qos == 0 && ledger_may_have_sent_earlier(l, p, connection));
+           (p->sent.qos == 0 && ledger_precedes_connection(l, p, connection));
 }
 
 /* A record before the receipt's that the subscriber must have by now and lacks, or 0. */

@@ -19,6 +19,7 @@ struct packet {
     const struct mqtt_lifetime *lifetime;
     int previous_connection; /* of its client */
     bool is_accepted, is_due, is_excused;
+    moment accepted_at;
 
     /* Of the copies of its record on any replica, committed or not: */
     const struct sim_partition *seen_in;

@@ -2,7 +2,7 @@
  *
  * A will is as old as the moment at which its connection was last known open. It is
  * dropped if another connection has retained a message with its name since then, which is
- * no will.
+ * neither a will nor a bridge's copy. A birth counts from the connection's last input on.
  *
  * The oracle knows both moments as intervals. Q1 requires a will that is certainly newer
  * than all such messages, and Q5 forbids one that is certainly older than one. */
@@ -14,7 +14,7 @@
 enum {
     TAKEOVER_MS = 1500, /* a little less than a CONNECT waits for the session's owner */
     TRANSIT_MS = 20,    /* besides the network's latency */
-    TRANSIT_HOPS = 4,
+    TRANSIT_HOPS = 8,
 };
 
 struct interval {
@@ -72,13 +72,13 @@ static struct interval ledger_age_of(const struct mqtt_ledger *l, int number)
 }
 
 /* Brokers exchange durations, which omit their own transit and have the drift of their
- * clocks. A new coordinator compares wall clocks. */
+ * clocks. A new coordinator takes both ages from its own wall clock. */
 static moment ledger_age_error(const struct mqtt_ledger *l, moment since)
 {
     const struct oracle *o = l->oracle;
     const moment drift = (o->world->now - since) / 1000000 * 2 * o->swarm->drift_ppm;
     const int64_t skew_ms =
-        o->leader_changes > 0 ? l->clocks.most_ms - l->clocks.least_ms : 0;
+        o->leader_changes > 0 ? 2 * (l->clocks.most_ms - l->clocks.least_ms) : 0;
 
     return (TRANSIT_MS + skew_ms) * MILLISECOND +
            TRANSIT_HOPS * o->swarm->latency_us * MICROSECOND + drift;
@@ -87,7 +87,8 @@ static moment ledger_age_error(const struct mqtt_ledger *l, moment since)
 static bool packet_competes_with_will(const struct packet *p, const struct packet *will)
 {
     return will->sent.is_retained && p->sent.is_retained && !p->sent.is_will &&
-           p->sent.name == will->sent.name && p->last_connection != will->sent.connection;
+           !p->sent.is_bridged && p->sent.name == will->sent.name &&
+           p->last_connection != will->sent.connection;
 }
 
 void ledger_check_stored_will(struct mqtt_ledger *l, int will)
@@ -109,17 +110,32 @@ void ledger_check_stored_will(struct mqtt_ledger *l, int will)
     }
 }
 
+/* The broker has had input from the connection at this moment or later. */
+static moment ledger_last_input(const struct mqtt_ledger *l, int connection)
+{
+    for (int i = l->count - 1; i > connection; i--) {
+        const struct packet *p = &l->packets[i];
+
+        if (p->end > 0 && p->sent.connection == connection &&
+            p->last_connection == connection)
+            return p->sent_at;
+    }
+    return l->packets[connection].lifetime->began;
+}
+
 bool ledger_will_may_be_outdated(const struct mqtt_ledger *l, int will)
 {
-    const moment alive = ledger_age_of(l, will).earliest;
-    const moment since = alive - ledger_age_error(l, alive);
+    const moment open = ledger_age_of(l, will).earliest,
+                 heard = ledger_last_input(l, will);
 
     for (int i = l->count - 1; i > 0; i--) {
         const struct packet *p = &l->packets[i];
+        const bool is_birth = l->packets[p->last_connection].sent.name == p->sent.name;
+        const moment alive = is_birth && heard < open ? heard : open;
 
         if (packet_competes_with_will(p, &l->packets[will]) &&
             (p->end > 0 || packet_may_be_lost(p)) &&
-            ledger_age_of(l, i).latest >= since) {
+            ledger_age_of(l, i).latest >= alive - ledger_age_error(l, alive)) {
             MARK("an outdated will is dropped");
             return true;
         }

@@ -104,7 +104,8 @@ struct mqtt_client *mqtt_client_new(struct node *n, const struct mqtt_client_opt
         .will = connect->has_will ? mqtt_will_new(connect) : NULL,
         .keeps_will = connect->has_will,
         .will_bytes = mqtt_message_bytes(&connect->will),
-        .will_id = mqtt_will_id_of(&connect->will),
+        .will_id = connect->has_will ? mqtt_will_id_of(&connect->will)
+                                     : (struct mqtt_will_id){0},
         .producer.id = -1,
         .session = {.clean_start = connect->clean_start,
                     .asked_expiry_s = connect->session_expiry_s},

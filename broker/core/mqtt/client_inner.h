@@ -201,6 +201,7 @@ struct mqtt_subscriber {
     /* match.c: hashes of the names of which its backlog has had messages. */
     uint32_t *backlog_names;
     size_t backlog_name_count;
+    bool continues_backlog;    /* of an earlier connection, so all names count */
     struct writer identifiers; /* of the match */
     bool must_check_acls;
     bool is_bridge; /* it has subscribed with No Local and Retain As Published */

@@ -215,7 +215,7 @@ static bool hub_knows_backlog_name(struct mqtt_subscriber *s, const struct hub_m
 {
     const uint32_t hash = crc32c(0, m->record->key.data, m->record->key.len);
 
-    if (s->backlog_name_count >= BACKLOG_NAMES)
+    if (s->backlog_name_count >= BACKLOG_NAMES || (s->continues_backlog && !adds))
         return true;
     for (size_t i = 0; i < s->backlog_name_count; i++)
         if (s->backlog_names[i] == hash)

@@ -61,12 +61,15 @@ static void served_make_ready(struct mqtt_client *c)
     s->is_sending = true;
 }
 
-static bool served_has_backlog(const struct mqtt_interest *in)
+bool mqtt_served_has_backlog(const struct mqtt_client *c)
 {
-    for (int32_t i = 0; in->is_located && i < in->topic->count; i++)
-        if (in->cursors[i].is_backlog &&
-            !mqtt_group_is_live(in->topic, i, in->cursors[i].group))
-            return true;
+    const struct mqtt_interest *in;
+
+    SLIST_FOREACH (in, &c->subscriber.interests, of_client)
+        for (int32_t i = 0; in->is_located && i < in->topic->count; i++)
+            if (in->cursors[i].is_backlog &&
+                !mqtt_group_is_live(in->topic, i, in->cursors[i].group))
+                return true;
     return false;
 }
 
@@ -75,17 +78,14 @@ static bool served_has_backlog(const struct mqtt_interest *in)
 static bool served_may_linger(const struct mqtt_client *c)
 {
     const struct mqtt_interest *in;
-    bool has_backlog = false;
 
     if (c->outbox.count >= LINGER_MESSAGES || c->outbox.missing > 0 ||
         c->outbox.ready_bytes > 0)
         return false;
-    SLIST_FOREACH (in, &c->subscriber.interests, of_client) {
+    SLIST_FOREACH (in, &c->subscriber.interests, of_client)
         if ((in->idle_count > 0 && !in->is_denied) || in->order != ORDER_FREE)
             return false;
-        has_backlog = has_backlog || served_has_backlog(in);
-    }
-    return has_backlog;
+    return mqtt_served_has_backlog(c);
 }
 
 void mqtt_served_defer(struct mqtt_shard *s)

@@ -12,6 +12,8 @@ void mqtt_served_init(struct mqtt_shard *s);
 /* The present fetch has changed its queue or its cursors. */
 void mqtt_served_add(struct mqtt_client *c);
 void mqtt_served_remove(struct mqtt_client *c);
+/* Its session was resumed, and has not caught up since. */
+bool mqtt_served_has_backlog(const struct mqtt_client *c);
 
 /* One of these ends the fetch. */
 void mqtt_served_send(struct mqtt_shard *s);

@@ -402,10 +402,14 @@ static void subscriber_on_located(void *owner, const struct request *r)
         subscriber_retry(c, METADATA_RETRY_MS);
         return;
     }
-    if (in->is_located)
+    if (!in->needs_offsets) {
+        mqtt_order_set_barriers(in, a->position);
+        in->order = ORDER_AWAITS_BARRIERS;
+    } else if (in->is_located) {
         subscriber_add_starts(c, in, a->position);
-    else
+    } else {
         mqtt_interest_locate(in, a->position);
+    }
     in->needs_offsets = false;
     in->has_retained = a->has_messages;
     mqtt_subscriber_continue(c);
@@ -518,8 +522,9 @@ static bool subscriber_finish_request(struct mqtt_client *c)
     }
     SLIST_FOREACH (s->asked, &s->interests, of_client)
         if (s->asked->needs_offsets || s->asked->order == ORDER_NEEDS_BARRIERS) {
-            if (!s->asked->needs_offsets ||
-                (s->asked->since_ms > 0 && !s->asked->is_located))
+            /* The retained state must have reached the barriers of its readers. */
+            if (s->asked->needs_offsets ? s->asked->since_ms > 0 && !s->asked->is_located
+                                        : s->due_count == 0)
                 mqtt_job_begin(
                     mqtt_job_new(c->node, sizeof(struct lookup_job), c, &s->job),
                     subscriber_begin_lookup);

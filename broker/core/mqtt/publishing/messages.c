@@ -83,19 +83,15 @@ static void mqtt_publish_topic(struct topic_publish *t)
 
 struct mqtt_will_id mqtt_will_id_of(const struct mqtt_message *will)
 {
-    return will->topic.len > 0
-               ? (struct mqtt_will_id){crc32c(0, will->topic.data, will->topic.len),
-                                       crc32c(0, will->payload.data, will->payload.len) |
-                                           1}
-               : (struct mqtt_will_id){0};
+    return (struct mqtt_will_id){crc32c(0, will->topic.data, will->topic.len),
+                                 crc32c(0, will->payload.data, will->payload.len) | 1};
 }
 
-static bool mqtt_is_unretained_birth(const struct mqtt_store *s,
-                                     const struct mqtt_submission *item)
+static bool mqtt_is_birth(const struct mqtt_store *s, const struct mqtt_submission *item)
 {
     const struct mqtt_message *m = &item->message;
 
-    return s->will.payload_hash != 0 && !item->status && !m->is_retained && !m->is_will &&
+    return s->will.payload_hash != 0 && !item->status && !m->is_will &&
            crc32c(0, m->topic.data, m->topic.len) == s->will.topic_hash;
 }
 
@@ -154,7 +150,7 @@ static void mqtt_admit_topic(struct topic_publish *t)
             item->why = "a retained message may have at most 1 MiB";
         }
         retained += mqtt_needs_admission(item);
-        if (mqtt_is_unretained_birth(t->store, item))
+        if (mqtt_is_birth(t->store, item))
             q.birth_name = mqtt_binary(item->message.topic);
         if (item->message.is_will && !item->status) {
             CHECK(t->count == 1);

@@ -145,7 +145,8 @@ static int32_t follower_home(const struct follower *f, struct bytes name)
 
 /* A message without room removes the older one. */
 static void follower_retain(struct follower *f, struct mqtt_content content,
-                            const struct retained_version *version, const char *client_id)
+                            const struct retained_version *version, bool is_restored,
+                            const char *client_id)
 {
     const struct mqtt_retained_topic *t = follower_state(f);
     struct mqtt_message *m = &content.message;
@@ -153,7 +154,7 @@ static void follower_retain(struct follower *f, struct mqtt_content content,
     const size_t before = mqtt_retained_cost_of(t, m->topic);
 
     if (mqtt_versions_have_newer(&f->versions, t, m->topic, version,
-                                 follower_home(f, m->topic))) {
+                                 follower_home(f, m->topic), is_restored)) {
         MARK("a retained record is older than the retained message");
         return;
     }
@@ -180,14 +181,12 @@ static void follower_on_record(struct mqtt_tail *tail, int32_t partition,
 
     if (r->header_count == 0 || !mqtt_record_is_retained(r))
         return;
-    /* Partitions are restored in any order. The backup's import has the other keys. */
     known = image_topic_by_id(tail->node->image, tail->topic_id);
-    if (known != NULL && known->is_restored && restore_has_marked(b) &&
-        partition != follower_home(f, r->key))
-        return;
     version = mqtt_versions_identify(&f->versions, follower_state(f), partition, b, r,
                                      node_stamp_time(tail->node), &client_id);
-    follower_retain(f, mqtt_content_of(r, &properties), &version, client_id);
+    follower_retain(f, mqtt_content_of(r, &properties), &version,
+                    known != NULL && known->is_restored && restore_has_marked(b),
+                    client_id);
     writer_release(&properties);
 }
 
@@ -490,7 +489,7 @@ static void follower_import(struct follower *f, struct request *r)
         follower_retain(f, content,
                         &(struct retained_version){
                             .offset = -1, .timestamp_ms = q->messages[i]->timestamp_ms},
-                        NULL);
+                        true, NULL);
     }
     f->imported = f->added;
     TAILQ_INSERT_TAIL(&f->imports, r, link);

@@ -13,9 +13,8 @@
 THRESHOLD(VERSIONS_MAX, 32 * 1024, 256); /* names */
 
 enum {
-    ADMISSION_MS = 10000, /* others wait so long for a message to be stored */
-    REMOVAL_MS =
-        10 * 60 * 1000, /* a removal or a birth is remembered, unless there are many */
+    ADMISSION_MS = 10000,           /* others wait so long for a message to be stored */
+    REMEMBERED_MS = 10 * 60 * 1000, /* for removals and births, unless there are many */
     LOGGED_ID_BYTES = 48,
 };
 
@@ -33,7 +32,7 @@ struct name_state {
 
     struct retained_version version;
     uint64_t number;          /* of its change; 0: there is no version */
-    struct mqtt_origin birth; /* the latest one that was not retained */
+    struct mqtt_origin birth; /* the latest one, retained or not */
     int64_t kept_until_ms;
 
     struct admission admissions[2]; /* of a device's old and new connection */
@@ -88,18 +87,18 @@ static uint32_t versions_producer_hash(int64_t producer_id)
     return crc32c(0, id, sizeof id);
 }
 
-/* `q` is for a will. A time in the future is from a wrong clock, and proves nothing. */
+/* `q` is for a will. A time in the future is from another clock, and counts if that is no
+ * further ahead than the will is old. */
 static bool origin_outdates_will(const struct mqtt_origin *origin, bool is_retained,
                                  const Leat__MqttRetainedRequest *q, int64_t wall_ms)
 {
-    const int64_t age_ms = wall_ms - origin->admitted_ms;
+    const bool competes =
+        origin->will_hash == q->will_hash || (is_retained && q->n_names > 0);
 
-    if (origin->producer_hash == versions_producer_hash(q->producer_id) || age_ms < 0 ||
-        PLANT(100))
-        return false;
-    return origin->will_hash == q->will_hash
-               ? age_ms < q->age_ms + q->silent_ms
-               : is_retained && q->n_names > 0 && age_ms < q->age_ms;
+    return competes && origin->producer_hash != versions_producer_hash(q->producer_id) &&
+           llabs(wall_ms - origin->admitted_ms) <
+               q->age_ms + (origin->will_hash != 0 ? q->silent_ms : 0) &&
+           !PLANT(100);
 }
 
 /* NULL if no record of that producer is expected. */
@@ -137,10 +136,12 @@ static void admission_add(struct name_state *s, struct admission next)
                      *place = admission_of(s, next.origin.producer_hash);
     const bool is_second_older = all[1].origin.admitted_ms < all[0].origin.admitted_ms;
 
-    if (place != NULL)
+    if (place != NULL) {
         next.unread += place->unread;
-    else
+        next.origin = next.origin.admitted_ms > 0 ? next.origin : place->origin;
+    } else {
         place = &all[all[0].unread > 0 && (all[1].unread == 0 || is_second_older)];
+    }
     *place = next;
 }
 
@@ -197,7 +198,7 @@ void mqtt_versions_admit(struct mqtt_versions *all, const struct mqtt_retained_t
     if (q->birth_name.len > 0 &&
         (s = versions_add(all, mqtt_bytes(q->birth_name))) != NULL) {
         s->birth = versions_origin_of(q, q->birth_name, now.wall_ms);
-        s->kept_until_ms = now.mono_ms + REMOVAL_MS;
+        s->kept_until_ms = now.mono_ms + REMEMBERED_MS;
     }
 }
 
@@ -226,7 +227,7 @@ struct retained_version mqtt_versions_identify(struct mqtt_versions *all,
     }
     replaced = versions_latest(all, t, r->key);
     if (replaced != NULL && replaced->origin.admitted_ms > v.origin.admitted_ms &&
-        replaced->origin.admitted_ms <= now.wall_ms) {
+        (v.origin.admitted_ms == 0 || replaced->origin.admitted_ms <= now.wall_ms)) {
         v.origin.admitted_ms = replaced->origin.admitted_ms;
         v.origin.producer_hash = replaced->origin.producer_hash;
         v.origin.will_hash = replaced->origin.will_hash;
@@ -236,10 +237,11 @@ struct retained_version mqtt_versions_identify(struct mqtt_versions *all,
 
 bool mqtt_versions_have_newer(const struct mqtt_versions *all,
                               const struct mqtt_retained_topic *t, struct bytes name,
-                              const struct retained_version *v, int32_t home)
+                              const struct retained_version *v, int32_t home,
+                              bool is_restored)
 {
     const struct retained_version *latest =
-        v->offset < 0 || v->partition != home ? versions_latest(all, t, name) : NULL;
+        is_restored || v->partition != home ? versions_latest(all, t, name) : NULL;
 
     if (latest == NULL ||
         (latest->partition == v->partition && latest->offset >= 0 && v->offset >= 0))
@@ -260,7 +262,7 @@ void mqtt_versions_put(struct mqtt_versions *all, const struct mqtt_retained *ch
     s->version = change->version;
     s->number = number;
     if (change->content.message.payload.len == 0)
-        s->kept_until_ms = now_ms + REMOVAL_MS;
+        s->kept_until_ms = now_ms + REMEMBERED_MS;
 }
 
 bool mqtt_versions_are_many(const struct mqtt_versions *all)

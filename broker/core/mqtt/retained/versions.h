@@ -5,15 +5,16 @@
  * Records of one partition are ordered by their offsets, and a record in its key's
  * present partition is the newest. Other records go by their timestamps.
  *
- * A will is dropped, by the coordinator's clock, if another session
- *   1. has the same will, and has published on its MQTT topic since the last input of the
- *      will's connection: the device has returned with another client id; or
- *   2. has retained a message there since that connection was last known to be open, and
- * the will is retained. Wills and a bridge's copies do not count.
+ * A will is dropped, by the coordinator's clock, if another session has published on its
+ * MQTT topic since the will's connection ended, and
+ *   1. has the same will: the device has returned with another client id; or
+ *   2. both messages are retained. Wills and a bridge's copies do not count.
+ * A birth, which is a message on its publisher's will topic, counts from that
+ * connection's last input on.
  *
  * The table has the versions that are applied. This file adds those that are admitted or
- * read but not applied yet, recent removals, and births that were not retained. Only a
- * coordinator has them. */
+ * read but not applied yet, recent removals, and recent births. Only a coordinator has
+ * them. */
 #pragma once
 
 #include "broker/core/mqtt/sessions/table.h"
@@ -40,11 +41,12 @@ struct retained_version mqtt_versions_identify(struct mqtt_versions *all,
                                                const struct record *r, struct instant now,
                                                const char **client_id);
 
-/* Whether the name has a newer version than `v`. `home` is its key's present partition.
- */
+/* Whether the name has a newer version than `v`. `home` is its key's present partition,
+ * which decides nothing for what is restored: partitions are restored in any order. */
 bool mqtt_versions_have_newer(const struct mqtt_versions *all,
                               const struct mqtt_retained_topic *t, struct bytes name,
-                              const struct retained_version *v, int32_t home);
+                              const struct retained_version *v, int32_t home,
+                              bool is_restored);
 
 /* `change` replaces its name's version, and is applied as the change with that number. */
 void mqtt_versions_put(struct mqtt_versions *all, const struct mqtt_retained *change,

@@ -384,6 +384,9 @@ static void session_start_eviction(struct operation *op)
         operation_finish(op);
         return;
     }
+    node_log(op->replica->mqtt->node, LOG_LEVEL_INFO, "mqtt.session_evicted",
+             "the offline session of the client %.256s is removed to make room",
+             mqtt_client_id_of(op));
     next = *s->state;
     next.expiry_s = 0;
     next.progress = (ProtobufCBinaryData){0};

@@ -2,6 +2,7 @@
 #include "broker/core/mqtt/client_inner.h"
 
 #include "broker/core/metadata/image.h"
+#include "broker/core/mqtt/delivery/served.h"
 #include "broker/core/mqtt/sessions/position.h"
 #include "broker/core/settings/config.h"
 #include "broker/core/shard/metrics.h"
@@ -46,6 +47,14 @@ static bool progress_is_caught_up(const struct mqtt_client *c)
         if (!mqtt_interest_is_live(in))
             return false;
     return c->outbox.count == 0 && !SLIST_EMPTY(&c->subscriber.interests);
+}
+
+static bool progress_is_in_backlog(const struct mqtt_client *c)
+{
+    const struct mqtt_subscriber *s = &c->subscriber;
+
+    return (s->backlog_name_count > 0 || s->continues_backlog) &&
+           (c->outbox.count > 0 || mqtt_served_has_backlog(c));
 }
 
 uint64_t mqtt_progress_summary(const struct mqtt_client *c)
@@ -131,6 +140,7 @@ void mqtt_progress_save(struct mqtt_client *c, struct writer *out)
     mqtt_inbox_save(c, &arena, &p);
     p.metadata_offset = p.n_positions > 0 ? c->node->image->applied : 0;
     p.is_caught_up = progress_is_caught_up(c);
+    p.is_in_backlog = progress_is_in_backlog(c);
     rpc_pack(&p.base, out);
     write_bytes(out, c->inbox.intents.data, c->inbox.intents.len);
     CHECK(!out->failed);
@@ -162,7 +172,8 @@ static void progress_load_position(struct mqtt_interest *in, const Leat__MqttPro
         return;
     }
     mqtt_interest_locate(in, progress_has_same_topic(at, in->topic) ? at : &none);
-    in->needs_offsets = false;
+    /* Retained messages that it is still owed must be as new as its position. */
+    in->needs_offsets = in->client->subscriber.due_count > 0;
     in->has_retained = true;
     for (int32_t i = 0; i < in->topic->count; i++) {
         in->cursors[i].sent_below = in->cursors[i].at.offset;
@@ -246,6 +257,7 @@ void mqtt_progress_load(struct mqtt_client *c, const Leat__MqttProgress *p)
         progress_load_starts(
             map_get(&c->subscriber.subscriptions, mqtt_bytes(p->filters[i]->filter)), p,
             p->filters[i]);
+    c->subscriber.continues_backlog = p->is_in_backlog;
     mqtt_subscriber_count_memory(c);
     mqtt_inbox_load(c, p);
     mqtt_outbox_load(c, p);

@@ -115,6 +115,33 @@ START_TEST(retained_messages_come_after_the_backlog_and_before_later_records)
 }
 END_TEST
 
+/* The next backlog, after it has caught up, is without such messages again. */
+START_TEST(a_backlog_that_spans_two_connections_ends_with_the_newer_state)
+{
+    struct device *d;
+
+    go_offline("t/#");
+    STORE("t", "offline", .qos = 1, .retain = true);
+    STORE("t/other", "1", .qos = 1);
+    STORE("t/other", "2", .qos = 1);
+    STORE("t", "online", .retain = true);
+    store_filler(0);
+    EXPECT(d = OPEN("a", .expiry_s = HOUR_S, .receive_max = 1),
+           "CONNACK present; PUBLISH#1025 q1 t=offline");
+    device_ack(d, MQTT_PUBACK, 1025);
+    EXPECT(d, "PUBLISH#1026 q1 t/other=1");
+    cluster_drop(d);
+    EXPECT(d = RESUME(), "CONNACK present; PUBLISH#1026 q1 dup t/other=1; "
+                         "PUBLISH#2051 q1 t/other=2; PUBLISH t=online");
+    device_ack(d, MQTT_PUBACK, 1026);
+    device_ack(d, MQTT_PUBACK, 2051);
+    cluster_drop(d);
+    STORE("t", "not kept", .retain = true);
+    store_filler(0);
+    EXPECT(RESUME(), "CONNACK present");
+}
+END_TEST
+
 START_TEST(a_retained_message_is_sent_again_after_the_records_before_it)
 {
     struct device *d = cluster_subscribe(CONNECT("a", .expiry_s = HOUR_S), "t", 1);
@@ -156,6 +183,7 @@ void add_tests(TCase *tc)
     tcase_add_test(tc, a_record_shows_the_lowest_partition_count_that_maps_its_key);
     tcase_add_loop_test(tc, a_backlog_keeps_its_order_when_partitions_are_added, 0, 2);
     tcase_add_test(tc, a_key_that_moves_between_old_partitions_keeps_its_order);
+    tcase_add_test(tc, a_backlog_that_spans_two_connections_ends_with_the_newer_state);
     tcase_add_test(tc, a_retained_message_is_sent_again_after_the_records_before_it);
     tcase_add_loop_test(tc, a_message_that_is_sent_again_is_followed_by_the_newer_state,
                         0, 2);

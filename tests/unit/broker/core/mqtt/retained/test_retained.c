@@ -294,7 +294,8 @@ START_TEST(records_of_different_partitions_are_retained_in_their_order)
         {"1", 3, 1, 0, false, "SUBACK 0; PUBLISH retain t=2"},
         {"1", 1, 1, -20000, false, "SUBACK 0; PUBLISH retain t=2"},
         {"1", 1, 3, -20000, false, "SUBACK 0; PUBLISH retain t=2"},
-        {"", 3, 1, 0, true, "SUBACK 0"},
+        {"1", 1, 3, -20000, true, "SUBACK 0; PUBLISH retain t=1"},
+        {"", 1, 3, -20000, true, "SUBACK 0"},
     };
     struct device *d = CONNECT("a");
 
@@ -371,7 +372,7 @@ void add_tests(TCase *tc)
     tcase_add_test(tc, a_retained_message_waits_for_its_coordinator_until_the_timeout);
     tcase_add_test(tc, expired_messages_are_removed);
     tcase_add_loop_test(tc, records_of_different_partitions_are_retained_in_their_order,
-                        0, 6);
+                        0, 7);
     tcase_add_test(tc, all_messages_are_retained_beyond_the_limit_of_versions);
     tcase_add_test(
         tc, retained_messages_outlive_their_records_and_coordinator_but_not_their_topic);

@@ -113,6 +113,35 @@ START_TEST(a_device_that_returns_before_its_keep_alive_expires_stays_online)
 }
 END_TEST
 
+/* 0: its will has another payload. 1: its birth is empty. 2: another client follows. */
+START_TEST(any_birth_outdates_the_will_of_a_silent_connection)
+{
+    struct device *second;
+
+    CONNECT("first", .will = "offline", .will_retain = true, .keep_alive_s = 2);
+    cluster_pass_ms(100);
+    second = CONNECT("second", .broker = LEADER, .will = _i == 0 ? "gone" : "offline",
+                     .will_retain = true);
+    PUBLISH(second, "will", _i == 1 ? "" : "online", .qos = 1, .retain = true);
+    EXPECT(second, "PUBACK#1");
+    if (_i == 2)
+        STORE("will", "checked", .retain = true);
+    expect_state("SUBACK 0", _i == 2 ? 2 : 1);
+}
+END_TEST
+
+START_TEST(a_new_coordinator_whose_clock_is_behind_drops_a_late_will)
+{
+    fleet_set_clock(fleet, LEADER, -2000);
+    connect_online("first", GATEWAY);
+    drain_gateway();
+    cluster_pass_ms(GRACE_MS - 1000);
+    publish_online(CONNECT("second", .broker = LEADER));
+    cluster_move_coordinator(LEADER);
+    expect_state("will=online", 2);
+}
+END_TEST
+
 START_TEST(a_will_follows_what_others_retained_before_its_keep_alive_expired)
 {
     CONNECT("heater", .will = "offline", .will_retain = true, .keep_alive_s = 2);
@@ -149,7 +178,7 @@ START_TEST(a_will_replaces_what_another_client_retained_while_it_was_connected)
 {
     skew_clock(_i);
     connect_online("first", GATEWAY);
-    publish_online(CONNECT("second", .broker = LEADER, .will = "second offline"));
+    publish_online(CONNECT("second", .broker = LEADER));
     drain_gateway();
     expect_state("will=offline", 3);
 }
@@ -310,6 +339,8 @@ void add_tests(TCase *tc)
                         0, 4);
     tcase_add_loop_test(
         tc, a_device_that_returns_before_its_keep_alive_expires_stays_online, 0, 2);
+    tcase_add_loop_test(tc, any_birth_outdates_the_will_of_a_silent_connection, 0, 3);
+    tcase_add_test(tc, a_new_coordinator_whose_clock_is_behind_drops_a_late_will);
     tcase_add_test(tc, a_late_will_does_not_undo_a_removal);
     tcase_add_test(tc, a_will_follows_what_others_retained_before_its_keep_alive_expired);
     tcase_add_loop_test(tc, a_birth_that_is_not_retained_outdates_only_the_same_will, 0,

@@ -52,6 +52,8 @@ START_TEST(at_the_limit_a_login_replaces_the_anonymous_session_of_its_id)
     cluster_drop(cluster_subscribe(
         CONNECT("a", .principal = ACL_ANONYMOUS, .expiry_s = HOUR_S), "t", 1));
     cluster_drop(cluster_subscribe(CONNECT("a", .expiry_s = HOUR_S), "t", 1));
+    ASSERT_CONTAINS(fake_wire_logged(fleet_wire(fleet, COORDINATOR)),
+                    "mqtt.session_evicted: the offline session of the client a ");
     EXPECT(OPEN("a", .principal = BOB, .expiry_s = HOUR_S), "CONNACK 97; closed");
 }
 END_TEST
