@@ -125,7 +125,10 @@ static void ledger_check_age(struct mqtt_ledger *l, const struct receipt *r)
     struct subscriber *s = &l->subscribers[r->subscriber];
     const struct packet *p = &l->packets[r->packet];
     struct subscribed_name *name = &s->names[p->sent.name];
-    const bool is_repeated = p->got[r->subscriber] == s->session;
+    /* The connection that went past a message of QoS 0 may have left it out. */
+    const bool is_repeated = p->got[r->subscriber] == s->session ||
+                             (p->sent.qos == 0 && (!r->is_retained || s->is_bridge) &&
+                              ledger_precedes_connection(l, p, r->connection));
     int newer;
 
     if (name->connection != r->connection)

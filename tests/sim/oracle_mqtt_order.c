@@ -5,7 +5,8 @@
  *
  * - one was placed by a former partition count, and committed after a record of its topic
  *   that was placed by a later count;
- * - their name has returned to a partition that it had left; or
+ * - their name has returned to a partition that it had left, also by a count that several
+ *   additions have skipped, unless each was a multiple; or
  * - both are retained, and closer in time than the brokers' wall clocks differ. */
 #include "tests/sim/oracle_mqtt_inner.h"
 
@@ -16,12 +17,12 @@
 
 #include <stdio.h>
 
-/* The name's partition among `count`; -1 if its topic never had that many. */
-static int32_t ledger_partition_of(const struct mqtt_ledger *l, int name, int32_t count)
+/* The name's partition among `count`; -1 if that is not one of the bits of `counts`. */
+static int32_t name_partition(int name, uint32_t counts, int32_t count)
 {
     char text[8];
 
-    if (!(l->counts[mqtt_name_topic(name)].known >> count & 1))
+    if (!(counts >> count & 1))
         return -1;
     mqtt_name_text(name, text);
     return murmur2_partition(text, strlen(text), count);
@@ -50,8 +51,8 @@ void ledger_note_mapping(struct mqtt_ledger *l, struct packet *p)
     struct partition_counts *counts = &l->counts[mqtt_name_topic(p->sent.name)];
     int32_t count = counts->in_use;
 
-    while (count <= PARTITIONS_MAX &&
-           ledger_partition_of(l, p->sent.name, count) != p->partition->id.partition)
+    while (count <= PARTITIONS_MAX && name_partition(p->sent.name, counts->known,
+                                                     count) != p->partition->id.partition)
         count++;
     p->has_former_mapping = count > PARTITIONS_MAX;
     if (p->has_former_mapping)
@@ -60,13 +61,31 @@ void ledger_note_mapping(struct mqtt_ledger *l, struct packet *p)
         counts->in_use = count;
 }
 
+/* A subscriber knows only its own partition count and the present one. */
+static uint32_t counts_considered(uint32_t known)
+{
+    int32_t first = 0, last = 0;
+    bool are_multiples = true;
+
+    for (int32_t count = 1; count <= PARTITIONS_MAX; count++)
+        if (known >> count & 1) {
+            first = first > 0 ? first : count;
+            are_multiples &= last == 0 || count % last == 0;
+            last = count;
+        }
+    return are_multiples || __builtin_popcount(known) < 3
+               ? known
+               : (UINT32_C(2) << last) - (UINT32_C(1) << first);
+}
+
 static bool ledger_name_has_returned(const struct mqtt_ledger *l, int name)
 {
+    const uint32_t counts = counts_considered(l->counts[mqtt_name_topic(name)].known);
     uint32_t used = 0;
     int32_t last = -1;
 
     for (int32_t count = 1; count <= PARTITIONS_MAX; count++) {
-        const int32_t partition = ledger_partition_of(l, name, count);
+        const int32_t partition = name_partition(name, counts, count);
 
         if (partition < 0 || partition == last)
             continue;

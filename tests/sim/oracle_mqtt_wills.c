@@ -13,8 +13,8 @@
 
 enum {
     TAKEOVER_MS = 1500, /* a little less than a CONNECT waits for the session's owner */
-    TRANSIT_MS = 20,    /* besides the network's latency */
-    TRANSIT_HOPS = 8,
+    TRANSIT_MS = 100,   /* besides the network's latency */
+    TRANSIT_HOPS = 4,
 };
 
 struct interval {

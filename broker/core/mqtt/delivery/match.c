@@ -215,7 +215,7 @@ static bool hub_knows_backlog_name(struct mqtt_subscriber *s, const struct hub_m
 {
     const uint32_t hash = crc32c(0, m->record->key.data, m->record->key.len);
 
-    if (s->backlog_name_count >= BACKLOG_NAMES || (s->continues_backlog && !adds))
+    if (s->backlog_name_count >= BACKLOG_NAMES)
         return true;
     for (size_t i = 0; i < s->backlog_name_count; i++)
         if (s->backlog_names[i] == hash)
@@ -241,7 +241,8 @@ static bool hub_skips_record(struct mqtt_client *c, const struct hub_match *m,
     if (is_kept)
         hub_knows_backlog_name(&c->subscriber, m, true);
     return !is_kept && !(m->content.message.is_retained &&
-                         hub_knows_backlog_name(&c->subscriber, m, false));
+                         ((c->subscriber.continues_backlog && !is_repeated) ||
+                          hub_knows_backlog_name(&c->subscriber, m, false)));
 }
 
 static void hub_offer(struct mqtt_client *c, struct hub_match *m)
@@ -250,14 +251,16 @@ static void hub_offer(struct mqtt_client *c, struct hub_match *m)
     const struct mqtt_message *message = &m->content.message;
     struct mqtt_interest *in = match->interest;
     const bool is_repeated = cursor_has_sent(&in->cursors[m->cursors->partition], m);
+    const bool is_held =
+        !is_repeated &&
+        (c->is_closed || mqtt_order_holds_record(in, m->cursors->partition, m->record));
     struct bytes identifiers = {c->subscriber.identifiers.data,
                                 c->subscriber.identifiers.len};
 
-    if (hub_skips_record(c, m, is_repeated))
+    if (!is_held && hub_skips_record(c, m, is_repeated))
         return;
     mqtt_served_add(c);
-    if (!is_repeated &&
-        (c->is_closed || mqtt_order_holds_record(in, m->cursors->partition, m->record)))
+    if (is_held)
         cursor_park_before(in, m);
     else if (mqtt_outbox_accepts(c, m->bytes) && hub_copy_record(m, c))
         mqtt_outbox_add(c,
