@@ -503,6 +503,12 @@ class Scripts(Cli):
         self.assertEqual(closed(">&-", "consume", "t", "-e").returncode, 1)
         self.assertEqual(closed("<&- 2>&-", "consume", "t", "-e").stdout, "v0\n")
 
+    def test_consume_looks_up_the_end_only_if_it_needs_it(self):
+        """A new leader with too few replicas serves its records, but not their end."""
+        self.fill("t", 1)
+        self.assertEqual(self.leat("consume", "t", "-c", "1"), "v0\n")
+        self.assertEqual(self.b.metrics()['leat_requests_total{api="list_offsets"}'], 1)
+
     def test_a_reader_that_has_gone_is_no_failure(self):
         for ends in (os.pipe(), [s.detach() for s in socket.socketpair()]):
             os.close(ends[0])

@@ -91,6 +91,12 @@ int start_at_committed(struct invocation *i, struct start *s)
     return code;
 }
 
+static bool start_is_number(const char *where)
+{
+    return strcmp(where, "earliest") != 0 && strcmp(where, "latest") != 0 &&
+           when_in(where) == NULL;
+}
+
 static int start_resolve_offset(struct invocation *i, struct start *s, const char *where)
 {
     int64_t when;
@@ -99,7 +105,7 @@ static int start_resolve_offset(struct invocation *i, struct start *s, const cha
         return look_up(i, LEAT_OFFSET_EARLIEST, s->flags, s->from, s->count);
     if (strcmp(where, "latest") == 0)
         return look_up(i, LEAT_OFFSET_LATEST, s->flags, s->from, s->count);
-    if (when_in(where) == NULL)
+    if (start_is_number(where))
         return resolve_number(i, s, where);
     if (!when_read(i->output, when_in(where), &when))
         return EXIT_USAGE;
@@ -140,7 +146,8 @@ int start_resolve(struct invocation *i, bool read_committed, struct start *s)
 
     *s = (struct start){.flags = read_committed ? LEAT_OFFSETS_COMMITTED : 0};
     code = start_list_partitions(i, s);
-    if (code == EXIT_DONE)
+    /* A new leader serves its records before it knows their end. */
+    if (code == EXIT_DONE && (flag_given(i, "exit") || start_is_number(where)))
         code = start_resolve_ends(i, s,
                                   where[0] == '-' ? LEAT_OFFSETS_AFTER_LAST_RECORD : 0);
     if (code == EXIT_DONE)

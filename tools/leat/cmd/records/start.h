@@ -15,7 +15,7 @@ struct start_progress {
 
 struct start {
     leat_offset *from; /* one row per partition, `offset` resolved */
-    leat_offset *ends;
+    leat_offset *ends; /* looked up only for -e, or if -O is a number */
     struct start_progress *progress;
     size_t count;
     unsigned flags;         /* of leat_offsets_list_with */
