@@ -279,7 +279,9 @@ static void follower_refresh(struct follower *f)
         mqtt_job_cancel(f->lookup);
         follower_refuse(&f->batch, STATUS_NOT_READY, INT64_MAX);
         follower_refuse(&f->imports, STATUS_NOT_READY, INT64_MAX);
-        mqtt_versions_release(&f->versions);
+        /* The message that creates a topic is admitted before it exists. */
+        if (f->tail.count > 0)
+            mqtt_versions_release(&f->versions);
         f->must_write = true;
     }
     mqtt_tail_set_topic(&f->tail, id, known != NULL ? known->partition_count : 0);
