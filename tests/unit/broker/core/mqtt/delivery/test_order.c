@@ -142,6 +142,22 @@ START_TEST(a_backlog_that_spans_two_connections_ends_with_the_newer_state)
 }
 END_TEST
 
+START_TEST(a_resumed_session_gets_the_present_value_of_a_retained_message_that_is_owed)
+{
+    struct device *d = CONNECT("a", .expiry_s = HOUR_S, .receive_max = 1);
+
+    STORE("t/a", "1", .qos = 1, .retain = true);
+    STORE("t/b", "old", .qos = 1, .retain = true);
+    device_subscribe(d, "t/#", 1, 0);
+    EXPECT(d, "SUBACK 1; PUBLISH#1 q1 retain t/a=1");
+    cluster_drop(d);
+    STORE("t/b", "new", .retain = true);
+    store_filler(0);
+    EXPECT(RESUME(),
+           "CONNACK present; PUBLISH#1 q1 dup retain t/a=1; PUBLISH retain t/b=new");
+}
+END_TEST
+
 START_TEST(a_retained_message_is_sent_again_after_the_records_before_it)
 {
     struct device *d = cluster_subscribe(CONNECT("a", .expiry_s = HOUR_S), "t", 1);
@@ -184,6 +200,8 @@ void add_tests(TCase *tc)
     tcase_add_loop_test(tc, a_backlog_keeps_its_order_when_partitions_are_added, 0, 2);
     tcase_add_test(tc, a_key_that_moves_between_old_partitions_keeps_its_order);
     tcase_add_test(tc, a_backlog_that_spans_two_connections_ends_with_the_newer_state);
+    tcase_add_test(
+        tc, a_resumed_session_gets_the_present_value_of_a_retained_message_that_is_owed);
     tcase_add_test(tc, a_retained_message_is_sent_again_after_the_records_before_it);
     tcase_add_loop_test(tc, a_message_that_is_sent_again_is_followed_by_the_newer_state,
                         0, 2);
