@@ -111,9 +111,10 @@ class Full(ClusterTest):
                      "delivery.timeout.ms=2000")
         return self.refuses(cluster, topic)
 
-    def led_by(self, cluster, topic, leader):
-        """The flags for a partition that this broker leads."""
-        return ("-p", str(next(p for p, n in cluster.leaders(topic).items() if n == leader)))
+    def takes_no_records(self, cluster, topic, broker):
+        """It refuses them, or has handed its partitions over."""
+        led = [p for p, n in cluster.leaders(topic).items() if n == broker]
+        return not led or self.refuses(cluster, topic, "-p", str(led[0]))
 
     def goes_on(self, cluster, topic):
         """All serve, none was put out or started again, and what is there can be read."""
@@ -174,8 +175,7 @@ class Full(ClusterTest):
 
         leader = cluster.leaders("load")[0]
         foreign = fill_disk(cluster.node(leader).data)
-        until(lambda: self.refuses(cluster, "probe", *self.led_by(cluster, "probe", leader)), 90,
-              "a full leader")
+        until(lambda: self.takes_no_records(cluster, "probe", leader), 90, "a full leader")
         self.goes_on(cluster, "load")
         foreign.unlink()
         self.grows(cluster, "load", "records when the leader has room again")
