@@ -101,6 +101,10 @@ static int ledger_find_newer(const struct mqtt_ledger *l, const struct newest_me
     const int owed_from =
         l->subscribers[r->subscriber].filters[p->sent.name % DEVICE_FILTERS].owed_from;
 
+    /* It may have been deleted before the retained state had it. */
+    if (r->is_retained && p->end > 0 &&
+        p->end <= oracle_deleted_before(l->oracle, p->partition))
+        return 0;
     /* An open transaction holds a former partition back, but neither the retained state
      * nor a new subscription's other partitions. */
     if (newest > 0 && ledger_name_has_transactions(l, p->sent.name) &&
