@@ -334,9 +334,10 @@ STATUS_MUST_CHECK enum status log_check_producer(const struct log *log,
                                                  const struct batch *b, int64_t *base,
                                                  int64_t *next);
 
-/* How many producers the log remembers; and who they are, as producers_list tells. */
 /* As producers_have_passed. */
 bool log_has_passed_batch(const struct log *log, const struct batch *b);
+
+/* How many producers the log remembers; and who they are, as producers_list tells. */
 size_t log_producer_count(const struct log *log);
 size_t log_producers(const struct log *log, struct producer_seen *out, size_t max);
 

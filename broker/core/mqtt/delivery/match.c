@@ -208,24 +208,25 @@ static bool hub_is_backlog(const struct mqtt_interest *in, const struct hub_matc
            !mqtt_group_is_live(m->topic, m->cursors->partition, cursor->group);
 }
 
-/* Whether the backlog has had a message with the record's name; `adds` it otherwise.
- * Beyond BACKLOG_NAMES all count as known. */
-static bool hub_knows_backlog_name(struct mqtt_subscriber *s, const struct hub_match *m,
-                                   bool adds)
+/* Whether the backlog has had a message with that name. Beyond BACKLOG_NAMES all count.
+ */
+static bool backlog_has_name(const struct mqtt_subscriber *s, struct bytes name)
 {
-    const uint32_t hash = crc32c(0, m->record->key.data, m->record->key.len);
+    const uint32_t hash = crc32c(0, name.data, name.len);
+    bool is_known = s->backlog_name_count >= BACKLOG_NAMES;
 
-    if (s->backlog_name_count >= BACKLOG_NAMES)
-        return true;
-    for (size_t i = 0; i < s->backlog_name_count; i++)
-        if (s->backlog_names[i] == hash)
-            return true;
-    if (adds) {
-        s->backlog_names =
-            must_realloc(s->backlog_names, (s->backlog_name_count + 1) * sizeof hash);
-        s->backlog_names[s->backlog_name_count++] = hash;
-    }
-    return false;
+    for (size_t i = 0; !is_known && i < s->backlog_name_count; i++)
+        is_known = s->backlog_names[i] == hash;
+    return is_known;
+}
+
+static void backlog_add_name(struct mqtt_subscriber *s, struct bytes name)
+{
+    if (backlog_has_name(s, name))
+        return;
+    s->backlog_names = must_realloc(s->backlog_names, (s->backlog_name_count + 1) *
+                                                          sizeof *s->backlog_names);
+    s->backlog_names[s->backlog_name_count++] = crc32c(0, name.data, name.len);
 }
 
 /* Messages of QoS 0 are not kept for clients that are offline. A retained one is sent
@@ -239,10 +240,10 @@ static bool hub_skips_record(struct mqtt_client *c, const struct hub_match *m,
     if (!is_repeated && !hub_is_backlog(match->interest, m))
         return false;
     if (is_kept)
-        hub_knows_backlog_name(&c->subscriber, m, true);
+        backlog_add_name(&c->subscriber, m->record->key);
     return !is_kept && !(m->content.message.is_retained &&
                          ((c->subscriber.continues_backlog && !is_repeated) ||
-                          hub_knows_backlog_name(&c->subscriber, m, false)));
+                          backlog_has_name(&c->subscriber, m->record->key)));
 }
 
 static void hub_offer(struct mqtt_client *c, struct hub_match *m)
@@ -316,7 +317,7 @@ static bool hub_reload_missing(struct mqtt_interest *in, struct hub_match *m)
     hub_decode_record(m);
     if (!mqtt_outbox_accepts_missing(c, m->bytes) || !hub_copy_record(m, c))
         return false;
-    hub_knows_backlog_name(&c->subscriber, m, true);
+    backlog_add_name(&c->subscriber, m->record->key);
     mqtt_outbox_reload(c, m->delivery);
     return true;
 }

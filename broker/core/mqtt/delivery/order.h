@@ -7,10 +7,10 @@
  *
  *   - The retained messages of a SUBSCRIBE wait for the backlog.
  *   - When partitions are added, keys move. A record that shows a mapping for more than
- * the interest's `ordered_count` partitions waits for the key's former partition, also
- *     behind open transactions. Once
- * each cursor is at its barrier or before such a record, and the client has acknowledged
- *     what came before, the count rises to the lowest one that is awaited. */
+ *     the interest's `ordered_count` partitions waits for the key's former partition,
+ *     also behind open transactions. Once each cursor is at its barrier or before such a
+ *     record, and the client has acknowledged what came before, the count rises to the
+ *     lowest one that is awaited. */
 #pragma once
 
 #include "broker/core/mqtt/delivery/hub.h"

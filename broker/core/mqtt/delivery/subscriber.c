@@ -193,10 +193,11 @@ struct mqtt_error mqtt_subscriber_admit(struct mqtt_client *c, struct bytes filt
             !mqtt_subscriber_reserve(c, (size_t)t->count * sizeof *in->cursors))
             return (struct mqtt_error){MQTT_QUOTA_EXCEEDED, MEMORY_REFUSAL};
         in = mqtt_subscriber_interest(c, t);
-        if (!in->is_denied && !mqtt_subscriber_may_read(c, name))
-            return mqtt_subscriber_deny(
-                c, name); /* and the next tick closes the connection */
-        in->is_denied = !mqtt_subscriber_may_read(c, name);
+        const bool may_read = mqtt_subscriber_may_read(c, name);
+
+        if (!in->is_denied && !may_read) /* the next tick closes the connection */
+            return mqtt_subscriber_deny(c, name);
+        in->is_denied = !may_read;
         in->is_suspended = false;
         in->needs_offsets = !in->is_denied;
         has_topic |= !in->is_denied;

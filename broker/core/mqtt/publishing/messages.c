@@ -167,7 +167,6 @@ static void mqtt_admit_topic(struct topic_publish *t)
     q.client_hash = crc32c(crc32c(0, c->who.principal.data, c->who.principal.len),
                            q.client_id, strlen(q.client_id));
     q.is_bridge = t->store->is_bridge;
-    q.will_topic_hash = t->store->will.topic_hash;
     q.will_hash = t->store->will.payload_hash;
     q.silent_ms = t->store->silent_ms;
     q.age_ms = c->node->now.mono_ms - t->store->alive_ms;

@@ -160,8 +160,7 @@ static bool versions_outdate_will(const struct mqtt_versions *all,
 static struct mqtt_origin versions_origin_of(const Leat__MqttRetainedRequest *q,
                                              ProtobufCBinaryData name, int64_t wall_ms)
 {
-    const bool is_birth =
-        q->will_hash != 0 && crc32c(0, name.data, name.len) == q->will_topic_hash;
+    const bool is_birth = bytes_equal(mqtt_bytes(name), mqtt_bytes(q->birth_name));
     const bool has_time = q->will_name.len == 0 && (is_birth || !q->is_bridge);
 
     return (struct mqtt_origin){has_time ? wall_ms - q->age_ms : 0,

@@ -3,11 +3,11 @@
  * Which session a client id stands for.
  *
  * 1. A session belongs to one user and one client id. Users with the same id have
- * separate sessions.
+ *    separate sessions.
  * 2. The first session of a user with a login reserves its id. A session that connects
  *    while another user has reserved the id is secondary: a rule of mqtt.acl with `%c`
  *    and without `%u` does not apply to it. Anonymous sessions reserve nothing, since
- * anybody can take them over.
+ *    anybody can take them over.
  *
  * A session's key is its client id if that key is free, and otherwise a generated id of
  * the same coordinator. So release 0.18 reads each session as an ordinary one. */
